@@ -9,6 +9,7 @@ use datafusion::execution::disk_manager::{DiskManagerBuilder, DiskManagerMode};
 use datafusion::execution::runtime_env::RuntimeEnvBuilder;
 use datafusion::execution::{SessionState, SessionStateBuilder, SessionStateDefaults};
 use datafusion::optimizer::Optimizer;
+use datafusion::physical_optimizer::optimizer::PhysicalOptimizer;
 use datafusion::physical_plan::execute_stream;
 use datafusion::prelude::SessionConfig;
 use futures_util::StreamExt;
@@ -25,6 +26,18 @@ use crate::scan::BATCH_ROWS;
 const UNUSED_RULES: [&str; 3] =
     ["common_sub_expression_eliminate", "extract_leaf_expressions", "push_down_leaf_projections"];
 
+/// They serve tables with statistics, filters and many partitions, and would only make planning slower.
+const UNUSED_PHYSICAL_RULES: [&str; 8] = [
+    "aggregate_statistics",
+    "EnsureCooperative",
+    "FilterPushdown",
+    "FilterPushdown(Post)",
+    "HashJoinBuffering",
+    "ProjectionPushdown",
+    "PushdownSort",
+    "TopKRepartition",
+];
+
 pub(crate) struct Session(SessionState);
 
 impl Session {
@@ -40,6 +53,8 @@ impl Session {
             RuntimeEnvBuilder::new().with_memory_limit(max_memory, 1.0).with_disk_manager_builder(no_disk);
         let mut rules = Optimizer::new().rules;
         rules.retain(|rule| !UNUSED_RULES.contains(&rule.name()));
+        let mut physical_rules = PhysicalOptimizer::new().rules;
+        physical_rules.retain(|rule| !UNUSED_PHYSICAL_RULES.contains(&rule.name()));
         let mut planners = SessionStateDefaults::default_expr_planners();
         planners.insert(0, Arc::new(Operands));
         // Of two functions with one name, the later one counts.
@@ -51,6 +66,7 @@ impl Session {
             .with_config(config)
             .with_runtime_env(runtime.build_arc()?)
             .with_optimizer_rules(rules)
+            .with_physical_optimizer_rules(physical_rules)
             .with_expr_planners(planners)
             .with_scalar_functions(functions)
             .with_aggregate_functions(aggregates)
@@ -68,7 +84,7 @@ impl Session {
         let max_rows = (format == Format::Json && !is_explain).then_some(MAX_JSON_ROWS + 1);
         let mut pushdown =
             Pushdown { columns: &columns, connection, is_enabled: !statement.no_pushdown, scans: Vec::new() };
-        let plan = pushdown.rewrite(plan_query(&state, query, &columns, max_rows)?)?;
+        let plan = pushdown.rewrite(plan_query(&mut state, query, &columns, max_rows)?)?;
         if is_explain {
             let lines: ArrayRef = Arc::new(StringArray::from(explain(&plan, &pushdown.scans)));
             let batch = RecordBatch::try_from_iter([("plan", lines)])?;

@@ -1,11 +1,14 @@
 //! Reads the values of a scan from the columns of a chunk. Lines are rebuilt only if their skeleton does not show a field.
 
 use std::collections::BTreeSet;
+use std::hint::select_unpredictable;
 
 use foldhash::HashMap;
 use larch_logql::{EvalError, QueryBudget};
 use larch_proto::sql::{Source, SourceKind, TextColumn};
-use larch_segment::{ByteSet, Chunk, Decoder, Fields, OptionalTexts, Skeleton, SkeletonKind, Substring};
+use larch_segment::{
+    ByteSet, Chunk, Decoder, Fields, OptionalTexts, Skeleton, SkeletonKind, Substring, Values,
+};
 
 use super::line::{Place, Places, Quoting, find_field, unescape};
 use super::values::{RowValues, add_value, labels_object, push_value, to_object};
@@ -15,6 +18,9 @@ use crate::streams::KnownStream;
 
 /// The code of an entry that no selected row has used yet.
 const UNUSED: u32 = u32::MAX;
+
+/// Adding an entry takes about as long as looking at this many rows.
+const ROWS_PER_ENTRY: usize = 8;
 
 pub(super) struct ChunkValues<'a> {
     pub(super) rows: &'a ChunkRows,
@@ -130,21 +136,16 @@ impl ChunkValues<'_> {
             match method {
                 Method::Skip => {}
                 Method::Column(number, quoting) => {
-                    let (values, positions) =
-                        (fields.values(number, self.decoder)?, value_positions(fields, number));
-                    let mut codes = vec![UNUSED; values.entries.len()];
-                    for index in wanted {
-                        let position = positions[rows[index] as usize] as usize;
-                        let entry = values
-                            .codes
-                            .as_ref()
-                            .map_or(Some(position), |all| Some(*all.get(position)? as usize));
-                        let entry = entry.filter(|entry| *entry < codes.len()).ok_or(ReadFailure::Plan)?;
-                        if codes[entry] == UNUSED {
-                            codes[entry] =
-                                add_value(&mut column, Some(&unescape(values.entries.get(entry), quoting)));
-                        }
-                        column.codes[index] = codes[entry];
+                    let values = fields.values(number, self.decoder)?;
+                    let entries = entries_of_rows(fields, number, &values).ok_or(ReadFailure::Plan)?;
+                    let used = wanted.map(|index| entries[rows[index] as usize]);
+                    let codes = add_entries(values.entries.len(), used, rows.len(), |entry| {
+                        add_value(&mut column, Some(&unescape(values.entries.get(entry), quoting)))
+                    });
+                    for (code, row) in column.codes.iter_mut().zip(rows) {
+                        let (row, skeleton) = (*row as usize, fields.of_rows()[*row as usize] as usize);
+                        *code =
+                            select_unpredictable(is_wanted[skeleton], codes[entries[row] as usize], *code);
                     }
                 }
                 Method::Search => {
@@ -214,27 +215,43 @@ fn text_method(skeleton: Skeleton<'_>, bytes: &[ByteSet]) -> Method {
     }
 }
 
-/// By row: how many earlier rows have a value in the column.
-fn value_positions(fields: Fields<'_>, column: u32) -> Vec<u32> {
-    let (users, mut next) = (fields.users(column), 0);
-    let position = |skeleton: &u32| {
-        let own = next;
-        next += u32::from(users[*skeleton as usize]);
-        own
+/// By row: the entry of its value in the column, or any entry if it has none. `None` if the column is damaged.
+fn entries_of_rows(fields: Fields<'_>, column: u32, values: &Values<'_>) -> Option<Vec<u32>> {
+    let (users, last, mut next) = (fields.users(column), values.len().checked_sub(1)?, 0);
+    let entry_of = |skeleton: &u32| {
+        let position = last.min(next);
+        next += usize::from(users[*skeleton as usize]);
+        values.codes.as_ref().map_or(position as u32, |codes| codes[position])
     };
-    fields.of_rows().iter().map(position).collect()
+    let entries: Vec<u32> = fields.of_rows().iter().map(entry_of).collect();
+    (next == values.len() && entries.iter().max() < Some(&(values.entries.len() as u32))).then_some(entries)
+}
+
+/// Returns the codes that `add` has given to the entries of a dictionary. Adding all of a small one is faster than finding out
+/// which ones are used.
+fn add_entries(
+    count: usize,
+    used: impl Iterator<Item = u32>,
+    rows: usize,
+    mut add: impl FnMut(usize) -> u32,
+) -> Vec<u32> {
+    if count * ROWS_PER_ENTRY <= rows {
+        return (0..count).map(add).collect();
+    }
+    let mut codes = vec![UNUSED; count];
+    for entry in used.map(|entry| entry as usize) {
+        if codes[entry] == UNUSED {
+            codes[entry] = add(entry);
+        }
+    }
+    codes
 }
 
 fn pick_texts(texts: &OptionalTexts, rows: &[u32]) -> TextColumn {
-    let (mut column, mut codes) = (nulls(rows), vec![UNUSED; texts.code_count()]);
-    for (index, row) in rows.iter().enumerate() {
-        let entry = texts.codes()[*row as usize] as usize;
-        if codes[entry] == UNUSED {
-            codes[entry] = texts.text_of(entry).map_or(0, |text| column.add_entry(text));
-        }
-        column.codes[index] = codes[entry];
-    }
-    column
+    let (mut column, entries) = (TextColumn::default(), rows.iter().map(|row| texts.codes()[*row as usize]));
+    let add = |entry| texts.text_of(entry).map_or(0, |text| column.add_entry(text));
+    let codes = add_entries(texts.code_count(), entries.clone(), rows.len(), add);
+    TextColumn { codes: entries.map(|entry| codes[entry as usize]).collect(), ..column }
 }
 
 fn nulls(rows: &[u32]) -> TextColumn {

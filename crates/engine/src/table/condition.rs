@@ -3,10 +3,9 @@
 use foldhash::HashSet;
 use larch_logql::stage::LineFilter as RegexTest;
 use larch_logql::{EvalError, LineFilter, LineOp, LineOperand, QueryBudget, build_line_filter};
-use larch_proto::sql::{Condition, NumberRange, TableColumn, parse_number};
+use larch_proto::sql::{Condition, NumberRange, TableColumn, TextColumn, parse_number};
 
 use super::selection::line_filter;
-use super::values::Selected;
 
 /// A compiled [`Condition`].
 #[derive(Debug)]
@@ -14,6 +13,8 @@ pub(super) struct Test {
     pub(super) column: u32,
     /// Whether the line filters of a chunk have run it already.
     pub(super) is_line_filter: bool,
+    /// Whether no later step reads its column.
+    pub(super) is_last_use: bool,
     texts: HashSet<String>,
     regexes: Option<RegexTest>,
     ranges: Vec<NumberRange>,
@@ -29,6 +30,7 @@ impl Test {
         Ok(Self {
             column: condition.column,
             is_line_filter: line_filter(condition, column).is_some(),
+            is_last_use: false,
             texts: condition.texts.iter().cloned().collect(),
             regexes: if condition.regexes.is_empty() { None } else { Some(build_line_filter(&regexes)?) },
             ranges: condition.ranges.clone(),
@@ -42,18 +44,19 @@ impl Test {
         (self.regexes.is_some(), self.texts.is_empty() || self.is_negated)
     }
 
-    /// Removes the rows that fail. The column must have been read.
-    pub(super) fn run(&self, selected: &mut Selected, budget: &QueryBudget) -> Result<(), EvalError> {
-        let column = selected.column(self.column);
+    /// By row: whether it passes. Empty if all do.
+    pub(super) fn run(&self, column: &TextColumn, budget: &QueryBudget) -> Result<Vec<bool>, EvalError> {
         let mut passes = vec![self.passes_null];
         for code in 1..=column.ends.len() as u32 {
             // A regex can take long for a single value.
             budget.check()?;
             passes.push(self.matches(column.entry(code).unwrap_or_default()) != self.is_negated);
         }
-        let is_kept: Vec<bool> = column.codes.iter().map(|code| passes[*code as usize]).collect();
-        selected.retain(&is_kept);
-        Ok(())
+        // Mostly so for a label, by which the streams were selected.
+        if !passes[1..].contains(&false) && (self.passes_null || !column.codes.contains(&0)) {
+            return Ok(Vec::new());
+        }
+        Ok(column.codes.iter().map(|code| passes[*code as usize]).collect())
     }
 
     fn matches(&self, value: &str) -> bool {

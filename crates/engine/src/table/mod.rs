@@ -85,6 +85,8 @@ impl TableQuery {
             tests.push(Test::new(condition, &question.columns[condition.column as usize])?);
         }
         tests.sort_by_key(Test::cost);
+        let mut used: BTreeSet<u32> = output_columns(&question).collect();
+        tests.iter_mut().rev().for_each(|test| test.is_last_use = used.insert(test.column));
         let mut extracts = Vec::new();
         for column in &question.columns {
             let regex = column.extract.as_ref().map(|regex| Regex::with_groups(regex, Flavor::Search));
@@ -238,7 +240,11 @@ impl TableQuery {
         self.cutoff.apply(&mut selected, values.times());
         for test in tests {
             self.read_column(test.column, &mut selected, values)?;
-            test.run(&mut selected, &self.budget)?;
+            let is_kept = test.run(selected.column(test.column), &self.budget)?;
+            if test.is_last_use {
+                selected.forget(test.column);
+            }
+            selected.retain(&is_kept);
         }
         Ok(selected)
     }
@@ -260,7 +266,10 @@ impl TableQuery {
     ) -> Result<(), V::Error> {
         let index = column as usize;
         selected.read(column, &self.question.columns[index], self.extracts[index].as_ref(), values)?;
-        if !selected.column(column).ends.is_empty() {
+        // The entries may include values of hidden rows.
+        if !self.found[index].load(Ordering::Relaxed)
+            && selected.column(column).codes.iter().any(|code| *code != 0)
+        {
             self.found[index].store(true, Ordering::Relaxed);
         }
         Ok(())

@@ -35,6 +35,19 @@ pub struct PartialTable {
     memory: Memory,
 }
 
+/// The rows of a chunk that have the same codes.
+#[derive(Clone, Copy)]
+struct Tally {
+    rows: u32,
+    example: u32,
+    first: i64,
+    last: i64,
+}
+
+impl Tally {
+    const EMPTY: Self = Self { rows: 0, example: 0, first: i64::MAX, last: i64::MIN };
+}
+
 impl PartialTable {
     pub(super) fn new(question: &TableQuestion, budget: &Arc<QueryBudget>) -> Self {
         let (places, full, groups) = Default::default();
@@ -94,29 +107,37 @@ impl PartialTable {
         for key in keys {
             count = combine_codes(&mut codes, count, &key.codes, key.ends.len() + 1);
         }
+        let mut tallies = vec![Tally::EMPTY; count];
+        for (row, (code, time)) in (0..).zip(codes.iter().zip(times)) {
+            let tally = &mut tallies[*code as usize];
+            *tally = Tally {
+                rows: tally.rows + 1,
+                example: row,
+                first: tally.first.min(*time),
+                last: tally.last.max(*time),
+            };
+        }
         // Rows can share a large value, of which each of their groups gets a copy.
         let (mut groups, mut key, mut copies) =
             (vec![UNKNOWN; count], Vec::new(), Memory::of(self.memory.budget()));
-        for (row, (code, time)) in codes.iter_mut().zip(times).enumerate() {
-            let group = &mut groups[*code as usize];
-            if *group == UNKNOWN {
-                write_key(&mut key, time.checked_div_euclid(step).unwrap_or(0), keys, row);
-                *group = match self.groups.get(key.as_slice()) {
-                    Some(known) => *known,
-                    None => {
-                        copies.take(MEMORY_FACTOR * key.len())?;
-                        self.add_group(&key, keys.iter().map(|key| key.get(row)), *time, grouping)
-                    }
-                };
-            }
-            *code = *group;
+        for (group, tally) in groups.iter_mut().zip(tallies).filter(|(_, tally)| tally.rows > 0) {
+            let row = tally.example as usize;
+            write_key(&mut key, tally.first.checked_div_euclid(step).unwrap_or(0), keys, row);
+            *group = match self.groups.get(key.as_slice()) {
+                Some(known) => *known,
+                None => {
+                    copies.take(MEMORY_FACTOR * key.len())?;
+                    self.add_group(&key, keys.iter().map(|key| key.get(row)), tally.first, grouping)
+                }
+            };
             let (open, group) = (&mut self.open, *group as usize);
-            open.counts[group] += 1;
-            open.times_ns[group] = open.times_ns[group].min(*time);
-            open.last_times_ns[group] = open.last_times_ns[group].max(*time);
+            open.counts[group] += u64::from(tally.rows);
+            open.times_ns[group] = open.times_ns[group].min(tally.first);
+            open.last_times_ns[group] = open.last_times_ns[group].max(tally.last);
         }
         for (measure, totals) in grouping.measures.iter().zip(&mut self.open.measures) {
-            measure_rows(measure.kind(), selected.column(measure.column), &codes, &mut totals.values);
+            let of_rows = codes.iter().map(|code| groups[*code as usize]);
+            measure_rows(measure.kind(), selected.column(measure.column), of_rows, &mut totals.values);
         }
         Ok(())
     }
@@ -166,20 +187,22 @@ fn append(all: &mut TextColumn, more: &TextColumn) {
     }
 }
 
-/// Gives times the same code if they are in the same step. Also returns the number of codes.
+/// Gives times the same code if they are in the same step. There must be one. Also returns the number of codes.
 fn number_steps(times: &[i64], step: i64) -> (Vec<u32>, usize) {
     if step == 0 {
         return (vec![0; times.len()], 1);
     }
-    // The rows of a stream are sorted by time, so most are in the step of the row before them.
-    let (mut known, mut current, mut code) = (HashMap::<i64, u32>::default(), 0..0, 0);
+    let (first, last) =
+        times.iter().fold((i64::MAX, i64::MIN), |(first, last), time| (first.min(*time), last.max(*time)));
+    let (start, length) = (first.saturating_sub(first.rem_euclid(step)), step.unsigned_abs());
+    let number_of = |time: i64| time.wrapping_sub(start).cast_unsigned() / length;
+    if number_of(last) < times.len() as u64 {
+        return (times.iter().map(|time| number_of(*time) as u32).collect(), number_of(last) as usize + 1);
+    }
+    let mut known = HashMap::<u64, u32>::default();
     let code_of = |time: &i64| {
-        if !current.contains(time) {
-            let (offset, next) = (time.rem_euclid(step), known.len() as u32);
-            current = time.saturating_sub(offset)..time.saturating_add(step - offset);
-            code = *known.entry(current.start).or_insert(next);
-        }
-        code
+        let next = known.len() as u32;
+        *known.entry(number_of(*time)).or_insert(next)
     };
     let codes = times.iter().map(code_of).collect();
     (codes, known.len())
@@ -196,12 +219,17 @@ fn write_key(key: &mut Vec<u8>, step: i64, columns: &[&TextColumn], row: usize) 
 }
 
 /// `groups` has the group of each row, and `totals` is by group.
-fn measure_rows(kind: MeasureKind, column: &TextColumn, groups: &[u32], totals: &mut [f64]) {
+fn measure_rows(
+    kind: MeasureKind,
+    column: &TextColumn,
+    groups: impl Iterator<Item = u32>,
+    totals: &mut [f64],
+) {
     let number_of = |text| if kind == MeasureKind::Values { Some(0.0) } else { parse_number(text) };
     let numbers: Vec<Option<f64>> =
         (0..=column.ends.len() as u32).map(|code| number_of(column.entry(code)?)).collect();
     for (code, group) in column.codes.iter().zip(groups) {
-        let (Some(number), total) = (numbers[*code as usize], &mut totals[*group as usize]) else { continue };
+        let (Some(number), total) = (numbers[*code as usize], &mut totals[group as usize]) else { continue };
         *total = match kind {
             MeasureKind::Values | MeasureKind::Numbers => *total + 1.0,
             _ if total.is_nan() => number,

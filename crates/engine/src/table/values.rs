@@ -78,18 +78,23 @@ impl Selected {
         Ok(self.memory.take(bytes).map_err(EvalError::from)?)
     }
 
-    /// `is_kept` has an entry for each selected row.
+    pub(super) fn forget(&mut self, index: u32) {
+        self.columns[index as usize] = TextColumn::default();
+    }
+
+    /// `is_kept` has an entry for each selected row, or none if all stay.
     pub(super) fn retain(&mut self, is_kept: &[bool]) {
         if !is_kept.contains(&false) {
             return;
         }
-        for list in self.columns.iter_mut().map(|column| &mut column.codes).chain([&mut self.rows]) {
-            let mut kept = 0;
-            for (index, is_kept) in is_kept.iter().enumerate().take(list.len()) {
-                list[kept] = list[index];
-                kept += usize::from(*is_kept);
-            }
-            list.truncate(kept);
+        let (mut kept, mut count) = (vec![0; is_kept.len()], 0);
+        for (index, is_kept) in (0_u32..).zip(is_kept) {
+            kept[count] = index;
+            count += usize::from(*is_kept);
+        }
+        let lists = self.columns.iter_mut().map(|column| &mut column.codes).chain([&mut self.rows]);
+        for list in lists.filter(|list| !list.is_empty()) {
+            *list = kept[..count].iter().map(|index| list[*index as usize]).collect();
         }
     }
 }

@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use datafusion::arrow::datatypes::{DataType, SchemaRef};
 use datafusion::common::TableReference;
-use datafusion::common::tree_node::Transformed;
+use datafusion::common::tree_node::{Transformed, TreeNodeRecursion};
 use datafusion::config::ConfigOptions;
 use datafusion::error::Result;
 use datafusion::execution::SessionState;
@@ -39,7 +39,7 @@ struct Catalog<'s> {
 
 /// Returns the optimised plan, in which scans still read whole tables.
 pub(crate) fn plan_query(
-    state: &SessionState,
+    state: &mut SessionState,
     query: Box<Query>,
     columns: &Columns,
     max_rows: Option<usize>,
@@ -58,7 +58,19 @@ pub(crate) fn plan_query(
     if max_rows.is_some() {
         plan = plan.limit(0, max_rows)?;
     }
-    state.optimize(&plan.build()?)
+    let plan = plan.build()?;
+    // Pushdown does the rest for them, and further passes would take as long as a lookup by id.
+    if has_one_scan(&plan)? {
+        state.config_mut().options_mut().optimizer.max_passes = 1;
+    }
+    state.optimize(&plan)
+}
+
+fn has_one_scan(plan: &LogicalPlan) -> Result<bool> {
+    let is_other = |node: &LogicalPlan| node.inputs().len() > 1 || matches!(node, LogicalPlan::Subquery(_));
+    let visit =
+        |node: &_| Ok(if is_other(node) { TreeNodeRecursion::Stop } else { TreeNodeRecursion::Continue });
+    Ok(plan.apply_with_subqueries(visit)? != TreeNodeRecursion::Stop)
 }
 
 fn sort_numbers_by_value(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
