@@ -13,7 +13,7 @@ const OTHER_PROGRAMS: [&str; 9] =
     ["cargo", "sudo", "docker", "helm", "upgrade", "kubectl", "terraform", "tar", "larch-agent"];
 
 /// Commands that do not run, by a part of their text.
-const EXCUSED: [(&str, &str); 11] = [
+const EXCUSED: [(&str, &str); 12] = [
     ("-access.file", "needs access control; its tests run it"),
     ("larchctl access", "the same"),
     ("larchctl audit", "the same"),
@@ -25,6 +25,7 @@ const EXCUSED: [(&str, &str); 11] = [
     ("larchctl tail", "never ends; the tests of larchctl run it"),
     ("larchctl sql", "needs the engine; the tests of SQL run it"),
     ("shop.parquet", "the same"),
+    ("api/v1/sql", "the same"),
 ];
 
 /// Commands with the id of an example, or for a cluster. They must be understood, and fail with this text.

@@ -188,6 +188,14 @@ fn deep_statements_crash_nothing() {
         // Some are barely valid, and some take long to plan.
         let answer = server.ask("hasty", &statement, &[]);
         assert!([200, 400, 504].contains(&answer.status), "{}…: {answer:?}", &statement[..60]);
+        // An overflow of the stack would be reported as that.
+        let may_need_memory =
+            statement.starts_with("WITH") || statement.contains("UNION") || statement.contains("::int");
+        assert!(
+            may_need_memory || !answer.body.contains("max_statement_memory"),
+            "{}…: {answer:?}",
+            &statement[..60]
+        );
     }
     check_neighbor(&server);
     assert!(server.larch.get("/metrics").body.contains("\nloki_panic_total 0\n"));

@@ -43,6 +43,8 @@ pub(crate) enum SqlError {
     NoStart,
     #[error("the rows of a single timestamp take more than 32 MB; name fewer columns, or add conditions")]
     DenseRows,
+    #[error("the result would be incomplete ({0}); the format json returns it with this warning")]
+    Incomplete(String),
 }
 
 impl SqlError {
@@ -53,7 +55,7 @@ impl SqlError {
                 ErrorKind::Invalid
             }
             Self::AllMemory(_) | Self::Busy => ErrorKind::TooMany,
-            Self::Start(_) | Self::Ended(_) => ErrorKind::Unavailable,
+            Self::Start(_) | Self::Ended(_) | Self::Incomplete(_) => ErrorKind::Unavailable,
             Self::Protocol(_) => ErrorKind::Internal,
             Self::Timeout(_) => ErrorKind::Timeout,
         }

@@ -92,6 +92,10 @@ async fn serve_engine(
                 let scan =
                     scans.get_mut(index as usize).ok_or(SqlError::Protocol("it reads an unknown scan"))?;
                 send_block(execution, scan, &mut engine).await?;
+                // A file has no place for warnings, and must not look complete.
+                if let (Sink::Stream(_), Some(warning)) = (&sink, execution.warnings.first()) {
+                    return Err(SqlError::Incomplete(warning.clone()).into());
+                }
             }
             from_engine::Kind::Output(bytes) => match sink {
                 Sink::Table(all) | Sink::Rule(all) => {

@@ -4,7 +4,8 @@
 
 use datafusion::error::Result;
 use datafusion::sql::sqlparser::ast::{
-    BinaryOperator as Op, CastKind, DataType, ExactNumberInfo, Expr, Interval, Spanned, UnaryOperator,
+    BinaryOperator as Op, CaseWhen, CastKind, DataType, ExactNumberInfo, Expr, Interval, Spanned,
+    UnaryOperator,
 };
 use larch_logql::{Flavor, Regex};
 use larch_types::Span;
@@ -80,24 +81,25 @@ pub(super) fn rewrite_operator(expr: &mut Expr) -> Result<()> {
             unify_numbers(&mut [left, right])
         }
         Expr::Case { operand, conditions, else_result, .. } => {
-            for when in conditions.iter_mut() {
-                match operand {
-                    Some(operand) => {
-                        when.condition = binary((**operand).clone(), Op::Eq, take(&mut when.condition))
-                    }
-                    None => to_condition(&mut when.condition),
-                }
-            }
-            *operand = None;
-            let results =
-                conditions.iter_mut().map(|when| &mut when.result).chain(else_result.as_deref_mut());
-            unify_numbers(&mut results.collect::<Vec<_>>());
+            rewrite_case(operand.take().as_deref(), conditions, else_result.as_deref_mut())
         }
         Expr::Cast { expr: value, data_type, .. } => *expr = cast(take(value), data_type.clone()),
         Expr::Interval(interval) => rewrite_interval(interval)?,
         _ => {}
     }
     Ok(())
+}
+
+/// `CASE x WHEN 1` becomes `CASE WHEN x = 1`, whose operands are converted like those of any comparison.
+fn rewrite_case(operand: Option<&Expr>, branches: &mut [CaseWhen], otherwise: Option<&mut Expr>) {
+    for when in branches.iter_mut() {
+        match operand {
+            Some(operand) => when.condition = binary(operand.clone(), Op::Eq, take(&mut when.condition)),
+            None => to_condition(&mut when.condition),
+        }
+    }
+    let results = branches.iter_mut().map(|when| &mut when.result).chain(otherwise);
+    unify_numbers(&mut results.collect::<Vec<_>>());
 }
 
 pub(super) fn check_regex(regex: &Expr) -> Result<()> {
