@@ -80,11 +80,10 @@ impl Columns {
         )
     }
 
-    /// Returns the column of `metadata.name`: structured metadata, or else a member of the field `metadata`.
-    pub(crate) fn add_metadata_member(&mut self, name: &str) -> String {
-        let path = format!("metadata.{name}");
-        let sources =
-            source(SourceKind::Metadata, name).into_iter().chain(source(SourceKind::Field, &path)).collect();
+    /// Returns the column of `labels.name` or `metadata.name`. Many programs log objects with these names, which come second.
+    pub(crate) fn add_member(&mut self, kind: SourceKind, object: &str, name: &str) -> String {
+        let path = format!("{object}.{name}");
+        let sources = source(kind, name).into_iter().chain(source(SourceKind::Field, &path)).collect();
         self.insert(format!("`{path}`"), &path, sources)
     }
 

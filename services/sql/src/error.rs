@@ -49,9 +49,10 @@ pub(crate) fn to_failure(error: &DataFusionError) -> Failure {
             }
             other => other.to_string(),
         },
-        other => {
-            error.diagnostic().map_or_else(|| other.message().into_owned(), |short| short.message.clone())
-        }
+        other => error
+            .diagnostic()
+            .filter(|short| short.span.is_some())
+            .map_or_else(|| other.message().into_owned(), |short| short.message.clone()),
     };
     // Further lines list signatures of functions.
     let message = message.lines().next().unwrap_or_default();

@@ -13,9 +13,9 @@ fn start() -> Server {
             lines.iter().map(|(at, line)| json!([(time + at).to_string(), line])).collect();
         json!({"stream": {"app": app}, "values": values})
     };
-    let first = r#"{"id":"r1","n":-4,"ok":true,"top":1,"ids":[12345678901234567890123]}"#;
+    let first = r#"{"id":"r1","n":-4,"ok":true,"top":1,"size":9,"labels":{"team":"x"},"ids":[12345678901234567890123]}"#;
     let streams = [
-        stream("a", &[(0, first), (1, r#"{"id":"r2","n":9}"#)]),
+        stream("a", &[(0, first), (1, r#"{"id":"r2","n":9,"size":10}"#)]),
         stream("b", &[(0, "id=r1 error=late")]),
         stream("c", &[(300_000_000_000, "id=r3")]),
     ];
@@ -47,6 +47,14 @@ fn answers_exactly_or_refuses() {
             "SELECT regexp_extract(id, '\\d') AS d, count(*) FROM logs GROUP BY d ORDER BY d".to_owned(),
             json!([["1", 2], ["2", 1]]),
         ),
+        ("SELECT DISTINCT ON (app) app, n * 2 FROM logs WHERE has(n) ORDER BY app, size DESC".to_owned(), json!([["a", 18.0]])),
+        ("SELECT max(upper(id)), max(line::json->>'n'), count(labels.team) FROM logs WHERE line REGEXP 'r.'".to_owned(), json!([["R2", 9.0, 1]])),
+        (
+            "SELECT t AT TIME ZONE 'Asia/Tokyo', date_trunc('day', t AT TIME ZONE 'Asia/Tokyo') AT TIME ZONE 'Asia/Tokyo',
+                    '2026-03-04 09:00:00'::timestamp AT TIME ZONE 'Asia/Tokyo'
+             FROM (SELECT '2026-03-04T20:00:00Z'::timestamp AS t)".to_owned(),
+            json!([["2026-03-05T05:00:00Z", "2026-03-04T15:00:00Z", "2026-03-04T00:00:00Z"]]),
+        ),
     ] {
         assert_eq!(json!(server.table("acme", &statement).rows), expected, "{statement}");
     }
@@ -56,6 +64,9 @@ fn answers_exactly_or_refuses() {
         (format!("SELECT e FROM logs JOIN {other} ON id = b.id"), "id is ambiguous"),
         ("SELECT percentile(DISTINCT n, 50) FROM logs".to_owned(), "takes no DISTINCT"),
         ("SELECT id FROM logs TABLESAMPLE (1 PERCENT)".to_owned(), "FROM takes only"),
+        ("SELECT 2 ^ 3".to_owned(), "use power"),
+        ("SELECT id FROM logs WHERE n > ALL (SELECT size FROM logs)".to_owned(), "ANY and ALL"),
+        ("SELECT to_char(timestamp, 'YYYY') FROM logs".to_owned(), "strftime"),
         ("SELECT label($long) FROM logs".to_owned(), "too long"),
     ] {
         let answer = server.ask("acme", &statement, &[("$long", &long)]);

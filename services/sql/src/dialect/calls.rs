@@ -64,10 +64,9 @@ pub(super) fn rewrite_call(expr: &mut Expr, scopes: &mut Scopes) -> Result<()> {
             *expr = scopes.resolve_added(column, span)?;
         }
         ("logql" | "label" | "meta" | "field", _) => return Err(wrong("one text in single quotes")),
-        ("regexp_like", [_, regex]) => check_regex(regex)?,
+        ("regexp_like", [_, regex]) => check_regex(regex).map(|_| ())?,
         ("regexp_extract", [value, regex]) => {
-            check_regex(regex)?;
-            if extract_in_scan(value, as_text(regex).unwrap_or_default(), scopes).is_some() {
+            if extract_in_scan(value, check_regex(regex)?, scopes).is_some() {
                 *expr = take(value);
             }
         }
@@ -76,7 +75,10 @@ pub(super) fn rewrite_call(expr: &mut Expr, scopes: &mut Scopes) -> Result<()> {
             [value, rank].into_iter().for_each(|one| to_number(one))
         }
         ("percentile", _) => return Err(wrong("a value and a rank from 0 to 100")),
-        ("min" | "max", [Expr::Cast { data_type, .. }]) if classify(data_type) == TypeClass::Text => {}
+        ("min" | "max" | "greatest" | "least", all) if all.iter().any(|one| is_meant_as_text(one)) => {}
+        ("to_char", [_, format]) if as_text(format).is_some_and(|format| !format.contains('%')) => {
+            return Err(wrong("a format as for strftime, such as '%Y-%m-%d %H:%M'"));
+        }
         ("coalesce" | "nullif", all) => unify_numbers(all),
         ("greatest" | "least" | "power", all) => all.iter_mut().for_each(|one| to_number(one)),
         ("bool_and" | "bool_or", [value]) => to_condition(value),
@@ -98,6 +100,14 @@ fn extract_in_scan(value: &mut Expr, regex: &str, scopes: &mut Scopes) -> Option
     };
     column.value = scopes.columns.add_extract(&column.value, regex)?;
     Some(())
+}
+
+fn is_meant_as_text(expr: &Expr) -> bool {
+    match expr {
+        Expr::Cast { data_type, .. } => classify(data_type) == TypeClass::Text,
+        Expr::Function(function) => is_in("concat concat_ws lower to_char upper", &name_of(function)),
+        other => as_text(other).is_some_and(|text| parse_number(text).is_none()),
+    }
 }
 
 fn is_rank(expr: &Expr) -> bool {

@@ -2,10 +2,12 @@
 //!
 //! `plan::operands` converts the operands of arithmetic and comparisons later, when their types are known.
 
+use std::ops::ControlFlow;
+
 use datafusion::error::Result;
 use datafusion::sql::sqlparser::ast::{
     BinaryOperator as Op, CaseWhen, CastKind, DataType, ExactNumberInfo, Expr, Interval, Spanned,
-    UnaryOperator,
+    UnaryOperator, visit_expressions,
 };
 use larch_logql::{Flavor, Regex};
 use larch_types::Span;
@@ -38,37 +40,24 @@ pub(super) fn rewrite_operator(expr: &mut Expr) -> Result<()> {
         | Expr::Ceil { expr, .. }
         | Expr::Floor { expr, .. } => to_number(expr),
         Expr::BinaryOp {
-            left,
-            op: op @ (Op::PGRegexMatch | Op::PGRegexIMatch | Op::PGRegexNotMatch | Op::PGRegexNotIMatch),
-            right,
-        } => {
-            check_regex(right)?;
-            let flags = if matches!(op, Op::PGRegexIMatch | Op::PGRegexNotIMatch) { "(?i)" } else { "" };
-            let regex = text(format!("{flags}{}", as_text(right).unwrap_or_default()));
-            *expr = negate_if(
-                matches!(op, Op::PGRegexNotMatch | Op::PGRegexNotIMatch),
-                call("regexp_like", [take(left), regex]),
-            );
+            op: Op::PGRegexMatch | Op::PGRegexIMatch | Op::PGRegexNotMatch | Op::PGRegexNotIMatch,
+            ..
         }
-        Expr::Like { negated, any: false, expr: value, pattern, escape_char }
-        | Expr::ILike { negated, any: false, expr: value, pattern, escape_char } => {
-            let escape = escape_char.as_deref().map_or(Some('\\'), |escape| as_text(escape)?.chars().next());
-            *expr = match as_text(pattern) {
-                Some(pattern) => {
-                    negate_if(*negated, call("regexp_like", [take(value), text(like_regex(pattern, escape))]))
-                }
-                None => {
-                    let (expr, pattern) = (Box::new(take(value)), Box::new(take(pattern)));
-                    Expr::ILike {
-                        negated: *negated,
-                        any: false,
-                        expr,
-                        pattern,
-                        escape_char: escape_char.take(),
-                    }
-                }
-            };
+        | Expr::RLike { .. }
+        | Expr::Like { .. }
+        | Expr::ILike { .. } => rewrite_match(expr)?,
+        // Its meaning and its precedence differ between databases.
+        Expr::BinaryOp { left, op: Op::BitwiseXor, .. } => {
+            return Err(mistake(left.span(), "^ is not supported; use power(x, y)"));
         }
+        // They would compare numbers as texts.
+        Expr::AnyOp { left, .. } | Expr::AllOp { left, .. } => {
+            return Err(mistake(
+                left.span(),
+                "ANY and ALL are not supported; use IN, or compare with min() or max() of the subquery",
+            ));
+        }
+        Expr::AtTimeZone { timestamp, time_zone } => *expr = at_time_zone(take(timestamp), take(time_zone)),
         Expr::Between { expr: value, negated, low, high } => {
             let (lower, upper) =
                 (binary((**value).clone(), Op::GtEq, take(low)), binary(take(value), Op::LtEq, take(high)));
@@ -90,6 +79,57 @@ pub(super) fn rewrite_operator(expr: &mut Expr) -> Result<()> {
     Ok(())
 }
 
+fn rewrite_match(expr: &mut Expr) -> Result<()> {
+    let (is_negated, value, regex) = match expr {
+        Expr::BinaryOp { left, op, right } => {
+            let flags = if matches!(op, Op::PGRegexIMatch | Op::PGRegexNotIMatch) { "(?i)" } else { "" };
+            (
+                matches!(op, Op::PGRegexNotMatch | Op::PGRegexNotIMatch),
+                left,
+                format!("{flags}{}", check_regex(right)?),
+            )
+        }
+        Expr::RLike { negated, expr: value, pattern, .. } => {
+            (*negated, value, check_regex(pattern)?.to_owned())
+        }
+        Expr::Like { negated, any: false, expr: value, pattern, escape_char }
+        | Expr::ILike { negated, any: false, expr: value, pattern, escape_char } => {
+            let escape = escape_char.as_deref().map_or(Some('\\'), |escape| as_text(escape)?.chars().next());
+            let Some(regex) = as_text(pattern).map(|pattern| like_regex(pattern, escape)) else {
+                let (value, pattern, escape_char) =
+                    (Box::new(take(value)), Box::new(take(pattern)), escape_char.take());
+                *expr = Expr::ILike { negated: *negated, any: false, expr: value, pattern, escape_char };
+                return Ok(());
+            };
+            Regex::new(&regex, Flavor::Search)
+                .map_err(|_| mistake(pattern.span(), "the pattern of LIKE is too long"))?;
+            (*negated, value, regex)
+        }
+        _ => return Ok(()),
+    };
+    *expr = negate_if(is_negated, call("regexp_like", [take(value), text(regex)]));
+    Ok(())
+}
+
+/// Converts a time to the clock of a zone. As in PostgreSQL, a literal or a converted time is on that clock, and is converted back.
+fn at_time_zone(time: Expr, zone: Expr) -> Expr {
+    let is_converted = |inner: &Expr| {
+        if matches!(inner, Expr::AtTimeZone { .. }) {
+            ControlFlow::Break(())
+        } else {
+            ControlFlow::Continue(())
+        }
+    };
+    let is_local = match &time {
+        Expr::Cast { expr, .. } if as_text(expr).is_some() => true,
+        Expr::TypedString(_) => true,
+        other => visit_expressions(other, is_converted).is_break(),
+    };
+    let zones = if is_local { [zone, text("UTC")] } else { [text("UTC"), zone] };
+    let convert = |time, zone| Expr::AtTimeZone { timestamp: Box::new(time), time_zone: Box::new(zone) };
+    call("to_local_time", [zones.into_iter().fold(time, convert)])
+}
+
 /// `CASE x WHEN 1` becomes `CASE WHEN x = 1`, whose operands are converted like those of any comparison.
 fn rewrite_case(operand: Option<&Expr>, branches: &mut [CaseWhen], otherwise: Option<&mut Expr>) {
     for when in branches.iter_mut() {
@@ -102,10 +142,10 @@ fn rewrite_case(operand: Option<&Expr>, branches: &mut [CaseWhen], otherwise: Op
     unify_numbers(&mut results.collect::<Vec<_>>());
 }
 
-pub(super) fn check_regex(regex: &Expr) -> Result<()> {
+pub(super) fn check_regex(regex: &Expr) -> Result<&str> {
     let pattern = as_text(regex)
         .ok_or_else(|| mistake(regex.span(), "a regular expression must be a text in single quotes"))?;
-    Regex::new(pattern, Flavor::Search).map(drop).map_err(|error| mistake(regex.span(), error))
+    Regex::new(pattern, Flavor::Search).map(|_| pattern).map_err(|error| mistake(regex.span(), error))
 }
 
 pub(super) fn classify(data_type: &DataType) -> TypeClass {

@@ -94,6 +94,7 @@ fn add_field(columns: &mut Columns, names: &[&str]) -> (String, usize) {
         "@t" | "@Timestamp" => "timestamp",
         "@l" | "@Level" => "level",
         "@m" | "@Message" => "message",
+        "@mt" | "@MessageTemplate" => "message_template",
         "@x" | "@Exception" => "exception",
         other => other,
     };
@@ -101,9 +102,10 @@ fn add_field(columns: &mut Columns, names: &[&str]) -> (String, usize) {
         names[1..].iter().copied().take_while(|key| key.parse::<usize>().is_err()).collect();
     let column = match (first, keys.join(".").as_str()) {
         (_, "") => columns.add(first),
-        ("labels", rest) => columns.add_from(SourceKind::Label, rest),
+        ("labels", rest) => columns.add_member(SourceKind::Label, first, rest),
         ("line", rest) => columns.add_from(SourceKind::Field, rest),
-        ("metadata", rest) => columns.add_metadata_member(rest),
+        ("metadata", rest) => columns.add_member(SourceKind::Metadata, first, rest),
+        ("@Properties", rest) => columns.add(rest),
         (_, rest) => columns.add(&format!("{first}.{rest}")),
     };
     (column, 1 + keys.len())

@@ -90,6 +90,13 @@ fn replace_tokens(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
         let last = replaced.last().map(|last| (&last.token, last.span));
         let (first, second) = match (last, &token) {
             (_, Token::Whitespace(_)) => continue,
+            // Any text has members.
+            (Some((Token::DoubleColon, _)), Token::Word(word))
+                if matches!(word.keyword, Keyword::JSON | Keyword::JSONB) =>
+            {
+                replaced.pop();
+                continue;
+            }
             // The parser would take `SELECT top` for a limit.
             (_, Token::Word(word)) if word.keyword == Keyword::TOP => {
                 replaced.push(TokenWithSpan::new(Token::make_word(&word.value, Some('"')), span));

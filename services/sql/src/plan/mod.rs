@@ -18,8 +18,8 @@ use datafusion::execution::SessionState;
 use datafusion::logical_expr::builder::LogicalTableSource;
 use datafusion::logical_expr::planner::{ContextProvider, ExprPlanner};
 use datafusion::logical_expr::{
-    AggregateUDF, Expr, ExprSchemable, HigherOrderUDF, LogicalPlan, LogicalPlanBuilder, ScalarUDF,
-    TableSource, WindowUDF,
+    AggregateUDF, Distinct, DistinctOn, Expr, ExprSchemable, HigherOrderUDF, LogicalPlan, LogicalPlanBuilder,
+    ScalarUDF, Sort, TableSource, WindowUDF,
 };
 use datafusion::sql::planner::SqlToRel;
 use datafusion::sql::sqlparser::ast::{Query, Statement};
@@ -73,14 +73,23 @@ fn has_one_scan(plan: &LogicalPlan) -> Result<bool> {
     Ok(plan.apply_with_subqueries(visit)? != TreeNodeRecursion::Stop)
 }
 
-fn sort_numbers_by_value(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
-    let LogicalPlan::Sort(mut sort) = plan else { return Ok(Transformed::no(plan)) };
-    for key in &mut sort.expr {
-        if is_text(&key.expr.get_type(sort.input.schema())?) {
-            key.expr = Scalar::SortKey.function().call(vec![key.expr.clone()]);
+fn sort_numbers_by_value(mut plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
+    let (keys, input): (Vec<&mut Expr>, _) = match &mut plan {
+        LogicalPlan::Sort(Sort { expr, input, .. }) => {
+            (expr.iter_mut().map(|key| &mut key.expr).collect(), input)
+        }
+        // Its order must begin with its keys.
+        LogicalPlan::Distinct(Distinct::On(DistinctOn {
+            on_expr, sort_expr: Some(order), input, ..
+        })) => (order.iter_mut().map(|key| &mut key.expr).chain(on_expr).collect(), input),
+        _ => return Ok(Transformed::no(plan)),
+    };
+    for key in keys {
+        if is_text(&key.get_type(input.schema())?) {
+            *key = Scalar::SortKey.function().call(vec![key.clone()]);
         }
     }
-    Ok(Transformed::yes(LogicalPlan::Sort(sort)))
+    Ok(Transformed::yes(plan))
 }
 
 impl ContextProvider for Catalog<'_> {
