@@ -93,7 +93,7 @@ impl<'p> Rewriter<'p> {
         self.expressions(&mut select.named_window, &[])?;
         self.expressions(&mut select.distinct, &aliases)?;
         if let GroupByExpr::Expressions(keys, _) = &mut select.group_by {
-            self.expressions(keys, &aliases)?;
+            self.group_by(keys, &aliases)?;
         }
         self.expressions(&mut select.having, &aliases)?;
         self.expressions(&mut select.qualify, &aliases)?;
@@ -145,6 +145,18 @@ impl<'p> Rewriter<'p> {
                 result.has_fields |= relation.has_fields;
             }
         }
+    }
+
+    fn group_by(&mut self, keys: &mut [Expr], aliases: &[Alias]) -> Result<()> {
+        for key in keys {
+            let is_named = |alias: &&Alias| matches!(key, Expr::Identifier(name) if name.value == alias.name);
+            match aliases.iter().find(is_named).map(|alias| &alias.expr) {
+                // DataFusion would take a number for a position. Any other constant makes the same groups.
+                Some(constant @ Expr::Value(_)) => *key = Expr::IsNull(Box::new(constant.clone())),
+                _ => self.expressions(key, aliases)?,
+            }
+        }
+        Ok(())
     }
 
     fn order_by(&mut self, order: Option<&mut OrderBy>, aliases: &[Alias]) -> Result<()> {
