@@ -42,13 +42,23 @@ fn answers_exactly_or_refuses() {
             "SELECT 2 AS k, count(*) FROM logs WHERE ok IS NOT TRUE GROUP BY k ORDER BY k".to_owned(),
             json!([[2, 2]]),
         ),
+        (
+            "SELECT -1 AS k, max((id::text)), max(id || '!') FROM logs GROUP BY k".to_owned(),
+            json!([[-1, "r2", "r2!"]]),
+        ),
+        (
+            "SELECT t::timestamp AT TIME ZONE 'UTC' AT TIME ZONE 'Asia/Tokyo', '2026-03-04 09:00' AT TIME ZONE 'Asia/Tokyo',
+                    '2026-03-04T09:00:00+09:00'::timestamptz AT TIME ZONE 'Asia/Tokyo'
+             FROM (SELECT '2026-03-04T20:00:00Z' AS t)".to_owned(),
+            json!([["2026-03-05T05:00:00Z", "2026-03-04T00:00:00Z", "2026-03-04T09:00:00Z"]]),
+        ),
         ("SELECT id FROM logs WHERE app = 'c' AND timestamp < now() + 1h".to_owned(), json!([["r3"]])),
         (
             "SELECT regexp_extract(id, '\\d') AS d, count(*) FROM logs GROUP BY d ORDER BY d".to_owned(),
             json!([["1", 2], ["2", 1]]),
         ),
         ("SELECT DISTINCT ON (app) app, n * 2 FROM logs WHERE has(n) ORDER BY app, size DESC".to_owned(), json!([["a", 18.0]])),
-        ("SELECT max(upper(id)), max(line::json->>'n'), count(labels.team) FROM logs WHERE line REGEXP 'r.'".to_owned(), json!([["R2", 9.0, 1]])),
+        ("SELECT max(upper(id)), max(json_get(line, 'n')), count(labels.team) FROM logs WHERE line REGEXP 'r.'".to_owned(), json!([["R2", 9.0, 1]])),
         (
             "SELECT t AT TIME ZONE 'Asia/Tokyo', date_trunc('day', t AT TIME ZONE 'Asia/Tokyo') AT TIME ZONE 'Asia/Tokyo',
                     '2026-03-04 09:00:00'::timestamp AT TIME ZONE 'Asia/Tokyo'
@@ -64,6 +74,8 @@ fn answers_exactly_or_refuses() {
         (format!("SELECT e FROM logs JOIN {other} ON id = b.id"), "id is ambiguous"),
         ("SELECT percentile(DISTINCT n, 50) FROM logs".to_owned(), "takes no DISTINCT"),
         ("SELECT id FROM logs TABLESAMPLE (1 PERCENT)".to_owned(), "FROM takes only"),
+        ("SELECT message::json->>'n' FROM logs".to_owned(), "use json_get"),
+        ("SELECT DISTINCT ON (1) app, id FROM logs".to_owned(), "not positions"),
         ("SELECT 2 ^ 3".to_owned(), "use power"),
         ("SELECT id FROM logs WHERE n > ALL (SELECT size FROM logs)".to_owned(), "ANY and ALL"),
         ("SELECT to_char(timestamp, 'YYYY') FROM logs".to_owned(), "strftime"),

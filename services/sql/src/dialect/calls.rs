@@ -66,7 +66,8 @@ pub(super) fn rewrite_call(expr: &mut Expr, scopes: &mut Scopes) -> Result<()> {
         ("logql" | "label" | "meta" | "field", _) => return Err(wrong("one text in single quotes")),
         ("regexp_like", [_, regex]) => check_regex(regex).map(|_| ())?,
         ("regexp_extract", [value, regex]) => {
-            if extract_in_scan(value, check_regex(regex)?, scopes).is_some() {
+            let regex = check_regex(regex)?;
+            if extract_in_scan(value, regex, scopes).is_some() {
                 *expr = take(value);
             }
         }
@@ -104,6 +105,8 @@ fn extract_in_scan(value: &mut Expr, regex: &str, scopes: &mut Scopes) -> Option
 
 fn is_meant_as_text(expr: &Expr) -> bool {
     match expr {
+        Expr::Nested(inner) => is_meant_as_text(inner),
+        Expr::BinaryOp { op: BinaryOperator::StringConcat, .. } => true,
         Expr::Cast { data_type, .. } => classify(data_type) == TypeClass::Text,
         Expr::Function(function) => is_in("concat concat_ws lower to_char upper", &name_of(function)),
         other => as_text(other).is_some_and(|text| parse_number(text).is_none()),

@@ -13,6 +13,7 @@ use larch_proto::sql::Parameter;
 use super::calls::{is_aggregate, rewrite_call};
 use super::operators::rewrite_operator;
 use super::scope::Scopes;
+use super::tokens::MAX_NESTING;
 use super::tree::{call, is_number, quoted, take, text};
 use crate::error::mistake;
 
@@ -62,6 +63,7 @@ impl<'r, R: AsMut<Scopes>> ExprRewriter<'r, R> {
     }
 
     fn resolve(&mut self, path: &[Ident]) -> Result<Expr> {
+        check_length(path)?;
         let dotted = path.iter().map(|name| name.value.as_str()).collect::<Vec<_>>().join(".");
         match self.aliases.iter().find(|alias| self.aggregates == 0 && alias.name == dotted) {
             // A number would be taken for a position.
@@ -128,12 +130,21 @@ fn flatten_access(expr: &mut Expr) -> Result<()> {
             _ => return Err(mistake(root.span(), "expected a name, a text or a number as the key")),
         });
     }
+    check_length(&keys)?;
     *expr = match take(root) {
         Expr::Identifier(first) => Expr::CompoundIdentifier([vec![first], keys].concat()),
         Expr::CompoundIdentifier(path) => Expr::CompoundIdentifier([path, keys].concat()),
         value => keys.into_iter().fold(value, |value, key| call("json_get", [value, text(key.value)])),
     };
     Ok(())
+}
+
+/// Each key may become a call around the others.
+fn check_length(path: &[Ident]) -> Result<()> {
+    match path.get(MAX_NESTING) {
+        Some(key) => Err(mistake(key.span, format!("a path has at most {MAX_NESTING} keys"))),
+        None => Ok(()),
+    }
 }
 
 fn to_flow(result: Result<()>) -> ControlFlow<DataFusionError> {

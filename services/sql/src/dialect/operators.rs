@@ -7,7 +7,7 @@ use std::ops::ControlFlow;
 use datafusion::error::Result;
 use datafusion::sql::sqlparser::ast::{
     BinaryOperator as Op, CaseWhen, CastKind, DataType, ExactNumberInfo, Expr, Interval, Spanned,
-    UnaryOperator, visit_expressions,
+    TimezoneInfo, UnaryOperator, visit_expressions,
 };
 use larch_logql::{Flavor, Regex};
 use larch_types::Span;
@@ -111,8 +111,12 @@ fn rewrite_match(expr: &mut Expr) -> Result<()> {
     Ok(())
 }
 
-/// Converts a time to the clock of a zone. As in PostgreSQL, a literal or a converted time is on that clock, and is converted back.
+/// Converts a time to the clock of a zone. As in PostgreSQL, a literal without an offset or a converted time is on
+/// that clock, and is converted back.
 fn at_time_zone(time: Expr, zone: Expr) -> Expr {
+    if as_text(&zone).is_some_and(|zone| zone.eq_ignore_ascii_case("UTC")) {
+        return cast(time, DataType::Timestamp(None, TimezoneInfo::None));
+    }
     let is_converted = |inner: &Expr| {
         if matches!(inner, Expr::AtTimeZone { .. }) {
             ControlFlow::Break(())
@@ -120,10 +124,14 @@ fn at_time_zone(time: Expr, zone: Expr) -> Expr {
             ControlFlow::Continue(())
         }
     };
-    let is_local = match &time {
-        Expr::Cast { expr, .. } if as_text(expr).is_some() => true,
-        Expr::TypedString(_) => true,
-        other => visit_expressions(other, is_converted).is_break(),
+    let literal = match &time {
+        Expr::Cast { expr, .. } => as_text(expr).map(str::to_owned),
+        Expr::TypedString(typed) => typed.value.clone().into_string(),
+        other => as_text(other).map(str::to_owned),
+    };
+    let is_local = match literal {
+        Some(literal) => !literal.split_once(':').is_some_and(|(_, rest)| rest.contains(['Z', '+', '-'])),
+        None => visit_expressions(&time, is_converted).is_break(),
     };
     let zones = if is_local { [zone, text("UTC")] } else { [text("UTC"), zone] };
     let convert = |time, zone| Expr::AtTimeZone { timestamp: Box::new(time), time_zone: Box::new(zone) };

@@ -2,16 +2,16 @@
 
 use datafusion::error::Result;
 use datafusion::sql::sqlparser::ast::{
-    BinaryOperator, Expr, GroupByExpr, Ident, JoinConstraint, JoinOperator, LimitClause, ObjectName, OrderBy,
-    OrderByKind, Query, Select, SelectItem, SelectItemQualifiedWildcardKind, SetExpr, Spanned, TableAlias,
-    TableFactor, TableWithJoins, Value, VisitMut,
+    BinaryOperator, Distinct, Expr, GroupByExpr, Ident, JoinConstraint, JoinOperator, LimitClause,
+    ObjectName, OrderBy, OrderByKind, Query, Select, SelectItem, SelectItemQualifiedWildcardKind, SetExpr,
+    Spanned, TableAlias, TableFactor, TableWithJoins, Value, VisitMut,
 };
 use datafusion::sql::sqlparser::tokenizer::Span;
 use larch_proto::sql::Parameter;
 
 use super::expression::{Alias, ExprRewriter};
 use super::scope::{Relation, Scopes};
-use super::tree::{as_text, binary, quoted, to_condition};
+use super::tree::{as_text, binary, is_number, quoted, to_condition};
 use crate::columns::{Columns, unique_name};
 use crate::error::{mistake, unknown};
 
@@ -91,6 +91,11 @@ impl<'p> Rewriter<'p> {
         let (result, aliases) = self.projection(&mut select.projection)?;
         self.expressions(&mut select.selection, &[])?;
         self.expressions(&mut select.named_window, &[])?;
+        if let Some(Distinct::On(keys)) = &select.distinct
+            && let Some(number) = keys.iter().find(|key| is_number(key))
+        {
+            return Err(mistake(number.span(), "DISTINCT ON takes names, not positions"));
+        }
         self.expressions(&mut select.distinct, &aliases)?;
         if let GroupByExpr::Expressions(keys, _) = &mut select.group_by {
             self.group_by(keys, &aliases)?;
@@ -152,7 +157,7 @@ impl<'p> Rewriter<'p> {
             let is_named = |alias: &&Alias| matches!(key, Expr::Identifier(name) if name.value == alias.name);
             match aliases.iter().find(is_named).map(|alias| &alias.expr) {
                 // DataFusion would take a number for a position. Any other constant makes the same groups.
-                Some(constant @ Expr::Value(_)) => *key = Expr::IsNull(Box::new(constant.clone())),
+                Some(number) if is_number(number) => *key = Expr::IsNull(Box::new(number.clone())),
                 _ => self.expressions(key, aliases)?,
             }
         }

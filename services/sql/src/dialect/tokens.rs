@@ -18,7 +18,7 @@ use crate::error::mistake;
 const MAX_STATEMENT_BYTES: usize = 64 << 10;
 
 /// Levels of parentheses, functions and subqueries. Some mistakes make the parser try each level twice.
-const MAX_NESTING: usize = 100;
+pub(super) const MAX_NESTING: usize = 100;
 
 /// It has none of the special words of other dialects, so that `user` and `match` are names.
 #[derive(Debug)]
@@ -53,7 +53,7 @@ pub(super) fn parse(text: &str) -> Result<Statement> {
     let tokens = Tokenizer::new(&LogsDialect, &blank_hash_comments(text)).tokenize_with_location();
     let tokens = replace_tokens(
         tokens.map_err(|error| mistake(error.location.span_to(error.location), error.message))?,
-    );
+    )?;
     let end = tokens.last().map_or(Location::of(1, 1), |last| last.span.end);
     let mut parser =
         Parser::new(&LogsDialect).with_recursion_limit(MAX_NESTING).with_tokens_with_locations(tokens);
@@ -84,18 +84,16 @@ fn blank_hash_comments(text: &str) -> String {
     kept
 }
 
-fn replace_tokens(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
+fn replace_tokens(tokens: Vec<TokenWithSpan>) -> Result<Vec<TokenWithSpan>> {
     let mut replaced: Vec<TokenWithSpan> = Vec::with_capacity(tokens.len());
     for TokenWithSpan { token, span } in tokens {
         let last = replaced.last().map(|last| (&last.token, last.span));
         let (first, second) = match (last, &token) {
             (_, Token::Whitespace(_)) => continue,
-            // Any text has members.
             (Some((Token::DoubleColon, _)), Token::Word(word))
                 if matches!(word.keyword, Keyword::JSON | Keyword::JSONB) =>
             {
-                replaced.pop();
-                continue;
+                return Err(mistake(span, "there is no type for JSON; use json_get(text, 'key')"));
             }
             // The parser would take `SELECT top` for a limit.
             (_, Token::Word(word)) if word.keyword == Keyword::TOP => {
@@ -122,7 +120,7 @@ fn replace_tokens(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
         let start = replaced.pop().map_or(span, |last| last.span);
         replaced.extend([TokenWithSpan::new(first, start), TokenWithSpan::new(second, start.union(&span))]);
     }
-    replaced
+    Ok(replaced)
 }
 
 /// The parser appends the place to its text: `Expected: x, found: y at Line: 1, Column: 8`.
