@@ -60,6 +60,7 @@ pub struct StreamOutcome {
     pub reason: Option<RefusalReason>,
     pub duplicate_rows: u64,
     pub duplicate_bytes: u64,
+    pub duplicate_metadata_bytes: u64,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -149,6 +150,7 @@ impl From<AppendResponse> for wire::ingest::AppendResponse {
             refusal: outcome.refusal.map(Into::into),
             duplicate_rows: outcome.duplicate_rows,
             duplicate_bytes: outcome.duplicate_bytes,
+            duplicate_metadata_bytes: outcome.duplicate_metadata_bytes,
             reason: to_reason(outcome.reason).into(),
         };
         Self {
@@ -167,6 +169,7 @@ impl TryFrom<wire::ingest::AppendResponse> for AppendResponse {
             refusal: outcome.refusal.map(Into::into),
             duplicate_rows: outcome.duplicate_rows,
             duplicate_bytes: outcome.duplicate_bytes,
+            duplicate_metadata_bytes: outcome.duplicate_metadata_bytes,
         };
         Ok(Self {
             node: node_id("node_id", &response.node_id)?,

@@ -189,10 +189,10 @@ impl Drop for Unanswered<'_> {
     }
 }
 
-/// Splits rows into new and repeated ones. Ingesters do not measure the metadata of duplicates, so these get their share.
+/// Splits rows into new and repeated ones.
 fn split_off(all: Volume, duplicates: Volume) -> (Volume, Volume) {
     let (rows, line_bytes) = (duplicates.rows.min(all.rows), duplicates.line_bytes.min(all.line_bytes));
-    let metadata_bytes = all.metadata_bytes * rows / all.rows.max(1);
+    let metadata_bytes = duplicates.metadata_bytes.min(all.metadata_bytes);
     let new = Volume {
         rows: all.rows - rows,
         line_bytes: all.line_bytes - line_bytes,

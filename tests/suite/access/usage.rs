@@ -113,9 +113,10 @@ fn larchctl_shows_usage_that_was_restored() {
         check(&push_line(&larch, "", "shop", json!({"service_name": service}), line), 204, "");
     }
     let row = json!([now().nanos().to_string(), "again", {"id": "7"}]);
-    let body = json!({"streams": [{"stream": {"service_name": "worker"}, "values": [row]}]}).to_string();
-    for _ in 0..3 {
-        check(&call(&larch, "", "shop", "POST", PUSH, &body), 204, "");
+    let larger = json!([now().nanos().to_string(), "new", {"id": "1234567"}]);
+    for rows in [json!([row]), json!([row]), json!([row, larger])] {
+        let body = json!({"streams": [{"stream": {"service_name": "worker"}, "values": rows}]});
+        check(&call(&larch, "", "shop", "POST", PUSH, &body.to_string()), 204, "");
     }
     check(&query(&larch, "", "shop", r#"{service_name=~".+"} |= "1""#), 200, "12345");
     assert!(larch.stop().0.success());
@@ -130,7 +131,7 @@ fn larchctl_shows_usage_that_was_restored() {
     for (flags, want) in [
         (
             "--all-tenants --by service,tenant -o csv",
-            "\nshop,'=cmd,200,0,200,0,0,40,0\nshop,web,240,240,0,0,40,0,0\nshop,worker,24,16,8,0,2,1,0\n",
+            "\nshop,'=cmd,200,0,200,0,0,40,0\nshop,web,240,240,0,0,40,0,0\nshop,worker,36,16,20,0,2,2,0\n",
         ),
         ("--tenant shop --by service", "\ntotal "),
         (

@@ -238,6 +238,7 @@ pub(super) fn append_response(random: &mut Random<'_>) -> AppendResponse {
         refusal: random.maybe(failure),
         duplicate_rows: random.u64(),
         duplicate_bytes: random.u64(),
+        duplicate_metadata_bytes: random.u64(),
         reason: random.maybe(|random| {
             if random.flag() { RefusalReason::StreamLimit } else { RefusalReason::StreamRate }
         }),

@@ -62,6 +62,7 @@ impl Generation {
             } else {
                 pushed.duplicates += 1;
                 pushed.duplicate_bytes += row.line.len();
+                pushed.duplicate_metadata_bytes += row.raw_bytes() - row.line.len();
             }
         }
         pushed

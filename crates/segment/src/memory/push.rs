@@ -24,6 +24,7 @@ pub struct ApplyOutcome {
     pub duplicates: usize,
     /// Line bytes of the duplicates.
     pub duplicate_bytes: usize,
+    pub duplicate_metadata_bytes: usize,
     /// Rows that exceed the limits of the format. Always 0 if the part was checked before.
     pub unfit: usize,
 }

@@ -203,8 +203,11 @@ impl<'a> Delivery<'a> {
                     } else if is_first_round && outcome.duplicate_rows > 0 {
                         // A later round can meet the rows of an earlier one, which the client has not repeated.
                         let known = self.result.duplicates.entry(place).or_default();
-                        let (rows, line_bytes) = (outcome.duplicate_rows, outcome.duplicate_bytes);
-                        known.add(Volume { rows, line_bytes, metadata_bytes: 0 });
+                        known.add(Volume {
+                            rows: outcome.duplicate_rows,
+                            line_bytes: outcome.duplicate_bytes,
+                            metadata_bytes: outcome.duplicate_metadata_bytes,
+                        });
                     }
                 }
             }

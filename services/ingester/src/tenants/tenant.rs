@@ -34,6 +34,7 @@ pub(crate) struct Tenant {
 pub(crate) struct Duplicates {
     pub(crate) rows: u64,
     pub(crate) bytes: u64,
+    pub(crate) metadata_bytes: u64,
 }
 
 /// Result of applying a push that is in the log.
@@ -94,6 +95,7 @@ impl Tenant {
                     let pushed = arena.apply(part);
                     duplicates.rows += pushed.duplicates as u64;
                     duplicates.bytes += pushed.duplicate_bytes as u64;
+                    duplicates.metadata_bytes += pushed.duplicate_metadata_bytes as u64;
                     outcome.unfit += pushed.unfit as u64;
                 })?;
                 outcome.duplicates.push(duplicates);

@@ -68,7 +68,7 @@ fn log_duplicates(writer: &Writer, push: &PendingPush, duplicates: &[Duplicates]
     if !has_any || !writer.limits.operational(&push.tenant.id).log_duplicate_stream_info {
         return;
     }
-    for (stream, Duplicates { rows, bytes }) in push.request.streams.iter().zip(duplicates) {
+    for (stream, Duplicates { rows, bytes, .. }) in push.request.streams.iter().zip(duplicates) {
         if *rows > 0 {
             info!(tenant = %push.tenant.id, stream = stream.labels, rows, bytes, "rows pushed twice");
         }

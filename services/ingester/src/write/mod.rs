@@ -113,6 +113,7 @@ impl Writer {
             if let Some(duplicates) = duplicates.next() {
                 outcome.duplicate_rows = duplicates.rows;
                 outcome.duplicate_bytes = duplicates.bytes;
+                outcome.duplicate_metadata_bytes = duplicates.metadata_bytes;
             }
         }
         Ok(AppendResponse { node: node.id(), outcomes })

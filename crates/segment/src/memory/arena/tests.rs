@@ -231,7 +231,10 @@ fn logged_rows_are_applied() {
     assert_eq!((error, error.kind()), (RowError::LineTooLong(long.len()).into(), ErrorKind::TooLarge));
     let rows = [small[0], large[0], row(b"x"), row(b"12345678")];
     let pushed = arena.apply(&part(&labels, id, &rows));
-    assert_eq!(pushed, ApplyOutcome { rows: 2, duplicates: 1, duplicate_bytes: 8, unfit: 1 });
+    assert_eq!(
+        pushed,
+        ApplyOutcome { rows: 2, duplicates: 1, duplicate_bytes: 8, unfit: 1, ..ApplyOutcome::default() }
+    );
     arena.apply(&part(&labels, id, &[row(b"more"), row(b"than"), row(b"fits")]));
     assert_eq!(arena.usage().rows, 5);
     assert_eq!(arena.budget().row_bytes, 0);
