@@ -11,7 +11,9 @@ use super::metadata::{add_fields, detect_level, normalized, take_level};
 use super::problems::Problem;
 use super::{AcceptedStream, AcceptedVolume, CheckContext, CheckedPush, IngestionBlock, volume_of};
 use crate::compiled_limits::NO_POLICY;
+use crate::decode::separate_repetitions;
 use crate::error::PushError;
+use crate::head::BodyFormat;
 use crate::ingest_rules::PushRules;
 use crate::labels::StreamLabels;
 use crate::metrics::{Reason, Volume};
@@ -209,6 +211,10 @@ fn truncate_lines(against: &CheckContext<'_>, entries: &mut [PushedEntry]) {
     }
     if rows > 0 {
         against.metrics.mutated(against.tenant, rows, bytes);
+        // These inputs keep equal records, and the cut may have made more of them.
+        if matches!(against.head.format, BodyFormat::Records(_)) {
+            separate_repetitions(entries);
+        }
     }
 }
 

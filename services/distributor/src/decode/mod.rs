@@ -20,7 +20,7 @@ pub(crate) use otlp::{Mapping, ResourceLogs, read_otlp_json, read_otlp_protobuf,
 pub(crate) use protobuf::read_protobuf;
 pub(crate) use records::{
     BulkAction, Decoded, InvalidRecord, LabelField, MAX_FIELDS, RecordContext, RecordFormat, RecordOptions,
-    read_records,
+    read_records, separate_repetitions,
 };
 
 /// Limit for text that is generated while decoding: names of nested attributes, which repeat their parents'

@@ -320,6 +320,18 @@ fn a_message_gets_no_copy_of_a_field_that_rules_hide() {
 }
 
 #[test]
+fn records_that_are_equal_after_a_cut_stay_apart() {
+    let limits = json!({"max_line_size": "30B", "max_line_size_truncate": true});
+    with_distributor(with_limits(serde_json::from_value(limits).unwrap()), async |distributor| {
+        let record = |number| format!("{{\"ts\":1790000000,\"text\":\"the same start\",\"n\":{number}}}\n");
+        let body: String = (0..3).map(record).collect();
+        assert_eq!(post(&distributor, &format!("{LINES}?app=a"), body).await.status, 204);
+        let rows = &distributor.kept()[0].streams[0].entries;
+        assert_eq!(Vec::from_iter(rows.iter().map(|row| row.timestamp.nanos() % 1000)), [0, 1, 2]);
+    });
+}
+
+#[test]
 fn otlp_reports_partial_success() {
     with_distributor(TestOptions::default(), async |distributor| {
         let good = LogRecord { time_unix_nano: distributor.now().nanos() as u64, ..LogRecord::default() };

@@ -20,7 +20,7 @@ pub(crate) struct Mapping<'m> {
     pub(crate) actions: &'m OtlpActions,
     /// Labels that can provide `service_name`.
     pub(crate) discover: &'m [String],
-    /// Timestamp for records without one.
+    /// Timestamp for the first record without one. Further ones follow by a nanosecond each.
     pub(crate) now: Timestamp,
     /// The tenant, if the discovery of service names is logged.
     pub(crate) watched: Option<&'m TenantId>,
@@ -171,7 +171,7 @@ impl StreamBuilder<'_> {
             labels.push(PushedPair { name, value: record.severity_text.clone() });
         }
         let Some(place) = self.place_of_record(labels, origin)? else { return Ok(()) };
-        let time = time_of(&record, self.mapping.now);
+        let time = time_of(&record, &mut self.mapping.now);
         let line = text_of(std::mem::take(&mut record.body));
         add_fields(&mut metadata, record);
         metadata.extend_from_slice(&origin.metadata);
@@ -215,9 +215,9 @@ fn label_map(labels: Vec<PushedPair>) -> Option<LabelMap> {
     Some(map)
 }
 
-fn time_of(record: &Record, now: Timestamp) -> PushedTime {
+fn time_of(record: &Record, now: &mut Timestamp) -> PushedTime {
     match (record.time, record.observed) {
-        (0, 0) => now.into(),
+        (0, 0) => std::mem::replace(now, Timestamp::from_nanos(now.nanos().saturating_add(1))).into(),
         (0, observed) => PushedTime::from_unsigned_nanos(observed),
         (time, _) => PushedTime::from_unsigned_nanos(time),
     }

@@ -23,6 +23,7 @@ pub(crate) use bulk::BulkAction;
 use collector::Collector;
 pub(crate) use collector::{InvalidRecord, RecordContext};
 pub(crate) use options::{LabelField, MAX_FIELDS, RecordOptions};
+pub(crate) use time::separate_repetitions;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum RecordFormat {

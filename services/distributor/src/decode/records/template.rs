@@ -47,15 +47,14 @@ pub(super) fn render(
         renderings.and_then(|array| matching_renderings(template, array)).into_iter().flatten();
     let mut room = (FREE_BYTES + 2 * event_bytes).min(MAX_ADDED_BYTES);
     let mut searchable = room;
-    let mut tokens = tokens(template).peekable();
-    while let Some(token) = tokens.next() {
+    for (token, after) in tokens(template) {
         match token {
             Token::Text(text) => out.push_str(text),
             Token::Hole { text, name, has_format } => {
                 let formatted = if has_format { renderings.next() } else { None };
                 let property = value_of(name);
                 let value = property.unwrap_or_default();
-                let is_disguised = formatted.is_some() || touches_word(out, tokens.peek());
+                let is_disguised = formatted.is_some() || touches_word(out, after);
                 let is_secret = rules.is_some_and(|rules| {
                     rules.may_name_member(name, value)
                         || rules.hides_by_neighbour(name, value_of)
@@ -75,14 +74,15 @@ pub(super) fn render(
     }
 }
 
-/// Patterns find whole words, so they miss the values of `card{Number}` and `{A}{B}`.
-fn touches_word(before: &str, after: Option<&Token<'_>>) -> bool {
-    let is_in_word = |c: char| c.is_alphanumeric() || c == '_';
-    before.ends_with(is_in_word)
-        || after.is_some_and(|token| match token {
-            Token::Text(text) => text.starts_with(is_in_word),
-            Token::Hole { .. } => true,
-        })
+/// Patterns find whole words, so they miss the values of `card{Number}`, `{A}{B}` and `{Number}-{Month}`.
+fn touches_word(before: &str, after: &str) -> bool {
+    fn is_joined(mut neighbours: impl Iterator<Item = char>) -> bool {
+        let is_in_word = |c: char| c.is_alphanumeric() || c == '_' || c == '{';
+        let nearest = neighbours.next();
+        let is_link = nearest.is_some_and(|c| ".-:+@%/".contains(c));
+        if is_link { neighbours.next().is_some_and(|c| c != ' ') } else { nearest.is_some_and(is_in_word) }
+    }
+    is_joined(before.chars().rev()) || is_joined(after.chars())
 }
 
 /// A template can repeat a hole, so only `searchable` bytes are searched.
@@ -95,7 +95,7 @@ fn may_have_secret(rules: &IngestRules, value: &str, searchable: &mut usize) -> 
 /// `None` unless there is one for each hole with a format: Python's client sends other things under this name.
 fn matching_renderings<'t>(template: &str, array: &'t str) -> Option<Vec<&'t str>> {
     let wanted =
-        tokens(template).filter(|token| matches!(token, Token::Hole { has_format: true, .. })).count();
+        tokens(template).filter(|(token, _)| matches!(token, Token::Hole { has_format: true, .. })).count();
     if !array.starts_with('[') || !(1..=MAX_SEARCHED).contains(&wanted) {
         return None;
     }
@@ -125,7 +125,8 @@ fn push_value(value: &str, out: &mut String) {
     }
 }
 
-fn tokens(mut rest: &str) -> impl Iterator<Item = Token<'_>> {
+/// Each token comes with the text behind it.
+fn tokens(mut rest: &str) -> impl Iterator<Item = (Token<'_>, &str)> {
     std::iter::from_fn(move || {
         let (token, length) = match rest.as_bytes() {
             [] => return None,
@@ -138,7 +139,7 @@ fn tokens(mut rest: &str) -> impl Iterator<Item = Token<'_>> {
             }
         };
         rest = &rest[length..];
-        Some(token)
+        Some((token, rest))
     })
 }
 

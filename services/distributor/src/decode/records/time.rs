@@ -75,7 +75,9 @@ pub(super) fn read_time(value: &str, offset: Option<Offset>) -> Option<PushedTim
         return read_number(&text);
     }
     let time = text.parse::<jiff::Timestamp>().ok().or_else(|| {
-        let local = text.parse::<civil::DateTime>().ok().filter(|_| text.len() >= MIN_LOCAL_BYTES)?;
+        // The parser would ignore the name of a zone in brackets.
+        let is_local = text.len() >= MIN_LOCAL_BYTES && !text.contains('[');
+        let local = text.parse::<civil::DateTime>().ok().filter(|_| is_local)?;
         offset.unwrap_or(Offset::UTC).to_timestamp(local).ok()
     })?;
     PushedTime::new(time.as_second(), time.subsec_nanosecond()).ok()
@@ -84,9 +86,14 @@ pub(super) fn read_time(value: &str, offset: Option<Offset>) -> Option<PushedTim
 /// The number of digits tells the unit: seconds, milliseconds, microseconds or nanoseconds. Other numbers are more
 /// likely durations.
 fn read_number(text: &str) -> Option<PushedTime> {
-    let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
+    // Java prints 1.7726007675E9.
+    let (number, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
+    let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
+    let length = whole.len() + usize::from(exponent.parse::<u8>().ok()?);
     let digits = whole.bytes().chain(fraction.bytes());
-    if ![10, 13, 16, NANO_DIGITS].contains(&whole.len()) || !digits.clone().all(|byte| byte.is_ascii_digit())
+    if ![10, 13, 16, NANO_DIGITS].contains(&length)
+        || whole.is_empty()
+        || !digits.clone().all(|byte| byte.is_ascii_digit())
     {
         return None;
     }
@@ -116,7 +123,7 @@ impl ArrivalTimes {
 
 /// Moves each repetition of a record one nanosecond behind the previous one. These clients have coarse clocks, and
 /// equal rows are one row. The result depends only on the request, so its retry gives the same rows.
-pub(super) fn separate_repetitions(entries: &mut [PushedEntry]) {
+pub(crate) fn separate_repetitions(entries: &mut [PushedEntry]) {
     if entries.is_sorted_by(|one, next| one.time < next.time) {
         return;
     }

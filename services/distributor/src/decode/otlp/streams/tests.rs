@@ -129,6 +129,13 @@ fn times() {
 }
 
 #[test]
+fn records_without_a_time_stay_apart() {
+    let request = request_of(Vec::new(), InstrumentationScope::default(), vec![LogRecord::default(); 2]);
+    let want = ["{service_name=unknown_service} 77 ", "{service_name=unknown_service} 78 "];
+    check(&request, &OtlpLimits::default(), &want);
+}
+
+#[test]
 fn flattens_maps_and_normalizes_names() {
     let nested = map(vec![
         pair("request", map(vec![pair("method", text("GET")), pair("2nd.", text("b"))])),
