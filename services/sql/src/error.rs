@@ -54,13 +54,19 @@ pub(crate) fn to_failure(error: &DataFusionError) -> Failure {
             .filter(|short| short.span.is_some())
             .map_or_else(|| other.message().into_owned(), |short| short.message.clone()),
     };
-    // Further lines list signatures of functions.
-    let message = message.lines().next().unwrap_or_default();
+    // Further lines list signatures of functions, or point at a mistake in a regex and then name it.
+    let mut lines = message.lines();
+    let message = match (lines.next().unwrap_or_default(), lines.last()) {
+        (first, Some(last)) if first.ends_with("regex parse error:") => {
+            format!("invalid regular expression: {}", last.trim_start_matches("error: "))
+        }
+        (first, _) => first.to_owned(),
+    };
     // The names of columns have quotes of their own.
     let message = if message.contains('`') {
         message.replace('"', "").replace("'logs.`", "`").replace("`'", "`")
     } else {
-        message.to_owned()
+        message
     };
     let message = &message[..message.floor_char_boundary(MAX_TEXT_BYTES)];
     let start = error.diagnostic().and_then(|diagnostic| diagnostic.span).map(|span| span.start);

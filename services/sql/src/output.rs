@@ -3,9 +3,9 @@
 use std::io::{self, BufWriter, Write};
 use std::sync::Arc;
 
-use datafusion::arrow::array::{ArrayRef, AsArray, RecordBatch};
+use datafusion::arrow::array::{ArrayRef, RecordBatch};
 use datafusion::arrow::compute::cast;
-use datafusion::arrow::datatypes::{DataType, Field, Float64Type, Int64Type, Schema, SchemaRef, TimeUnit};
+use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef, TimeUnit};
 use datafusion::arrow::json::writer::{JsonArray, LineDelimited};
 use datafusion::arrow::{csv, ipc, json};
 use datafusion::common::exec_err;
@@ -17,6 +17,7 @@ use parquet::file::properties::WriterProperties;
 use serde_json::json;
 
 use crate::connection::Connection;
+use crate::functions::to_seconds;
 
 /// A browser or a terminal can still show this many rows, and the frontend can hold them.
 pub(crate) const MAX_JSON_ROWS: usize = 10_000;
@@ -127,11 +128,10 @@ fn output_type(data_type: &DataType) -> (DataType, &'static str) {
 }
 
 fn convert(array: &ArrayRef) -> Result<ArrayRef> {
-    if !matches!(array.data_type(), DataType::Duration(_)) {
-        return Ok(cast(array, &output_type(array.data_type()).0)?);
+    match array.data_type() {
+        DataType::Duration(_) => to_seconds(array),
+        other => Ok(cast(array, &output_type(other).0)?),
     }
-    let nanos = cast(&cast(array, &DataType::Duration(TimeUnit::Nanosecond))?, &DataType::Int64)?;
-    Ok(Arc::new(nanos.as_primitive::<Int64Type>().unary::<_, Float64Type>(|nanos| nanos as f64 / 1e9)))
 }
 
 impl Write for Parts<'_> {

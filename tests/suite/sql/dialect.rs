@@ -24,6 +24,64 @@ fn start() -> Server {
 }
 
 #[test]
+fn values_of_different_types_meet() {
+    let server = start();
+    let gap = "FROM (SELECT timestamp - (timestamp - 2s) AS d FROM logs WHERE ok)";
+    for (statement, expected) in [
+        (
+            format!("SELECT d, d::float, d::int, round(d), d / 4, 1 / d {gap}"),
+            json!([2.0, 2.0, 2, 2.0, 0.5, 0.5]),
+        ),
+        (
+            format!("SELECT d > 1, d > 3, d > 1s, d > '3s', d / d {gap}"),
+            json!([true, false, true, false, 1.0]),
+        ),
+        (
+            format!("SELECT max(d) > 1s, avg(d) > 3, percentile(d, 95), median(d) {gap}"),
+            json!([true, false, 2.0, 2.0]),
+        ),
+        ("SELECT count(*) FROM logs WHERE id IN ('r2', 7) AND n IN (9, 'none')".to_owned(), json!([1])),
+        ("SELECT count(*) FROM logs WHERE n NOT IN (9, 'none') AND id NOT IN ('r2')".to_owned(), json!([1])),
+        (
+            "SELECT count(*) FROM logs WHERE timestamp > now() - '1h' AND ok IN (true, false)".to_owned(),
+            json!([1]),
+        ),
+        ("SELECT count(*) FROM logs WHERE NOT coalesce(ok, false)".to_owned(), json!([2])),
+        ("SELECT count(*) FROM logs WHERE ok IS NOT DISTINCT FROM true".to_owned(), json!([1])),
+        (
+            "SELECT interval, from_unixtime(size) FROM logs WHERE ok".to_owned(),
+            json!([null, "1970-01-01T00:00:09Z"]),
+        ),
+    ] {
+        assert_eq!(json!(server.table("acme", &statement).rows), json!([expected]), "{statement}");
+    }
+}
+
+#[test]
+fn habits_from_elsewhere_get_a_cure() {
+    let server = start();
+    for (statement, expected) in [
+        ("SELECT n FROM logs EXCEPT ALL SELECT '9'", "leave out ALL"),
+        ("SELECT n FROM logs INTERSECT ALL SELECT '9'", "leave out ALL"),
+        ("SELECT n FROM logs WHERE x-request-id = 'r1'", "double quotes"),
+        ("SELECT row_number() FROM logs", "line 1, column 8: row_number needs OVER"),
+        ("SELECT n FROM logs WHERE timestamp > 1798336800", "from_unixtime"),
+        ("SELECT n FROM logs WHERE timestamp > now() - 3600", "such as 1h"),
+        ("SELECT n FROM logs WHERE size > 500ms", "has no unit"),
+        ("SELECT avg(size) > 500ms FROM logs", "has no unit"),
+        ("SELECT now() - 3 * INTERVAL '1 hour'", "write its whole length"),
+        ("SELECT time(5) FROM logs", "such as 5m"),
+        ("SELECT n FROM logs WHERE id =~ 'r'", "line 1, column 29: =~ is LogQL"),
+        ("SELECT n FROM logs WHERE ok && ok", "use AND"),
+        ("SELECT regexp_replace(id, '(', '') FROM logs", "unclosed group"),
+        ("SELECT percentile(n, 0.95) FROM logs", "such as 95"),
+    ] {
+        let answer = server.ask("acme", statement, &[]);
+        assert!(answer.status == 400 && answer.body.contains(expected), "{statement}: {answer:?}");
+    }
+}
+
+#[test]
 fn answers_exactly_or_refuses() {
     let server = start();
     let other = "(SELECT id, timestamp AS t, error AS e FROM logs WHERE app = 'b') b";

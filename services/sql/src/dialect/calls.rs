@@ -2,30 +2,36 @@
 
 use datafusion::error::Result;
 use datafusion::sql::sqlparser::ast::{
-    BinaryOperator, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, Ident, ObjectName,
-    Spanned, Value,
+    BinaryOperator, DataType, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, Ident,
+    ObjectName, Spanned, Value,
 };
 use datafusion::sql::sqlparser::tokenizer::Span;
 use larch_logql::parse_any_log;
 use larch_proto::sql::{SourceKind, parse_number};
 
-use super::operators::{TypeClass, check_regex, classify};
+use super::operators::{TypeClass, cast, check_regex, classify};
 use super::scope::Scopes;
-use super::tree::{as_text, call, null_unless, take, to_condition, to_number, unify_numbers};
+use super::tree::{
+    as_text, call, is_number, null_unless, take, to_condition, to_number, to_plain_number, unify_types,
+};
 use crate::error::{mistake, unknown};
 
 const AGGREGATES: &str = "approx_distinct avg bool_and bool_or count first_value last_value max median min percentile stddev \
     stddev_pop string_agg sum var var_pop";
 
-const OTHERS: &str = "cume_dist dense_rank lag lead nth_value ntile percent_rank rank row_number \
-    abs ceil exp floor ln log10 log2 number power round sqrt trunc \
+const WINDOWS: &str = "cume_dist dense_rank lag lead nth_value ntile percent_rank rank row_number";
+
+const OTHERS: &str = "abs ceil exp floor ln log10 log2 number power round sqrt trunc \
     concat concat_ws contains ends_with left length lower ltrim octet_length regexp_extract regexp_like regexp_replace replace \
     right rtrim split_part starts_with strpos substr trim upper \
     current_date current_timestamp date_bin date_part date_trunc from_unixtime now time to_char to_timestamp to_unixtime \
     coalesce field greatest has json_get label least logql meta nullif";
 
 /// Their first argument is converted.
-const OF_NUMBERS: &str = "avg max median min stddev stddev_pop sum var var_pop abs exp round trunc";
+const OF_NUMBERS: &str = "median stddev stddev_pop var var_pop abs exp number round trunc";
+
+/// The same, but they keep the difference of two times, so that an interval can be compared with their result.
+const OF_NUMBERS_OR_DURATIONS: &str = "avg max min sum";
 
 pub(super) fn is_aggregate(expr: &Expr) -> bool {
     matches!(expr, Expr::Function(function) if function.over.is_none() && is_in(AGGREGATES, &name_of(function)))
@@ -35,15 +41,14 @@ pub(super) fn is_aggregate(expr: &Expr) -> bool {
 pub(super) fn rewrite_call(expr: &mut Expr, scopes: &mut Scopes) -> Result<()> {
     let Expr::Function(function) = expr else { return Ok(()) };
     let (name, span) = (name_of(function), function.name.span());
-    if !is_in(AGGREGATES, &name) && !is_in(OTHERS, &name) {
-        return Err(unknown(span, "function", &name, AGGREGATES.split(' ').chain(OTHERS.split(' '))));
-    }
+    check_name(function, &name)?;
     function.name = ObjectName::from(vec![Ident::with_span(span, &name)]);
     function.filter.iter_mut().for_each(|filter| to_condition(filter));
     let mut arguments = list_arguments(&mut function.args, &name, span)?;
     let wrong = |expected: &str| mistake(span, format!("{name} takes {expected}"));
     match (name.as_str(), arguments.as_mut_slice()) {
         ("has", [value]) => *expr = Expr::IsNotNull(Box::new(take(value))),
+        ("time", [length]) if is_number(length) => return Err(wrong("a length of time, such as 5m")),
         ("time", [length]) => {
             *expr = call("date_bin", [take(length), scopes.resolve(&[Ident::with_span(span, "timestamp")])?])
         }
@@ -73,21 +78,36 @@ pub(super) fn rewrite_call(expr: &mut Expr, scopes: &mut Scopes) -> Result<()> {
         }
         ("regexp_like" | "regexp_extract", _) => return Err(wrong("a text and a regular expression")),
         ("percentile", [value, rank]) if is_rank(rank) => {
-            [value, rank].into_iter().for_each(|one| to_number(one))
+            to_plain_number(value);
+            to_number(rank);
         }
-        ("percentile", _) => return Err(wrong("a value and a rank from 0 to 100")),
+        ("percentile", _) => return Err(wrong("a value and a rank in percent, such as 95")),
         ("min" | "max" | "greatest" | "least", all) if all.iter().any(|one| is_meant_as_text(one)) => {}
         ("to_char", [_, format]) if as_text(format).is_some_and(|format| !format.contains('%')) => {
             return Err(wrong("a format as for strftime, such as '%Y-%m-%d %H:%M'"));
         }
-        ("coalesce" | "nullif", all) => unify_numbers(all),
-        ("greatest" | "least" | "power", all) => all.iter_mut().for_each(|one| to_number(one)),
+        ("coalesce" | "nullif", all) => unify_types(all),
+        ("greatest" | "least", all) => all.iter_mut().for_each(|one| to_number(one)),
+        ("power", all) => all.iter_mut().for_each(|one| to_plain_number(one)),
+        ("from_unixtime", [value, ..]) => **value = cast(take(value), DataType::BigInt(None)),
         ("bool_and" | "bool_or", [value]) => to_condition(value),
         // DataFusion fails outside of their domains.
         ("sqrt", [value]) => null_unless(value, BinaryOperator::GtEq),
         ("ln" | "log10" | "log2", [value]) => null_unless(value, BinaryOperator::Gt),
-        (_, [first, ..]) if is_in(OF_NUMBERS, &name) => to_number(first),
+        (_, [first, ..]) if is_in(OF_NUMBERS, &name) => to_plain_number(first),
+        (_, [first, ..]) if is_in(OF_NUMBERS_OR_DURATIONS, &name) => to_number(first),
         _ => {}
+    }
+    Ok(())
+}
+
+fn check_name(function: &Function, name: &str) -> Result<()> {
+    let (span, lists) = (function.name.span(), [AGGREGATES, WINDOWS, OTHERS]);
+    if !lists.iter().any(|list| is_in(list, name)) {
+        return Err(unknown(span, "function", name, lists.iter().flat_map(|list| list.split(' '))));
+    }
+    if is_in(WINDOWS, name) && function.over.is_none() {
+        return Err(mistake(span, format!("{name} needs OVER, such as OVER (ORDER BY timestamp)")));
     }
     Ok(())
 }
@@ -113,9 +133,10 @@ fn is_meant_as_text(expr: &Expr) -> bool {
     }
 }
 
+/// With a rank below 1, such as 0.95, the author most likely means a fraction.
 fn is_rank(expr: &Expr) -> bool {
     let written = as_text(expr).map_or_else(|| expr.to_string(), str::to_owned);
-    parse_number(&written).is_some_and(|rank| (0.0..=100.0).contains(&rank))
+    parse_number(&written).is_some_and(|rank| rank == 0.0 || (1.0..=100.0).contains(&rank))
 }
 
 /// `count(*)` becomes `count(1)`.

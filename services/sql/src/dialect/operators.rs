@@ -10,10 +10,12 @@ use datafusion::sql::sqlparser::ast::{
     TimezoneInfo, UnaryOperator, visit_expressions,
 };
 use larch_logql::{Flavor, Regex};
+use larch_proto::sql::parse_number;
 use larch_types::Span;
 
 use super::tree::{
-    as_text, binary, call, is_number, negate_if, take, text, to_condition, to_number, unify_numbers,
+    as_text, binary, call, is_boolean, is_number, negate_if, take, text, to_condition, to_number,
+    to_plain_number, unify_types,
 };
 use crate::error::mistake;
 
@@ -36,9 +38,8 @@ pub(super) fn rewrite_operator(expr: &mut Expr) -> Result<()> {
         | Expr::IsFalse(expr)
         | Expr::IsNotTrue(expr)
         | Expr::IsNotFalse(expr) => to_condition(expr),
-        Expr::UnaryOp { op: UnaryOperator::Minus, expr }
-        | Expr::Ceil { expr, .. }
-        | Expr::Floor { expr, .. } => to_number(expr),
+        Expr::UnaryOp { op: UnaryOperator::Minus, expr } => to_number(expr),
+        Expr::Ceil { expr, .. } | Expr::Floor { expr, .. } => to_plain_number(expr),
         Expr::BinaryOp {
             op: Op::PGRegexMatch | Op::PGRegexIMatch | Op::PGRegexNotMatch | Op::PGRegexNotIMatch,
             ..
@@ -63,11 +64,14 @@ pub(super) fn rewrite_operator(expr: &mut Expr) -> Result<()> {
                 (binary((**value).clone(), Op::GtEq, take(low)), binary(take(value), Op::LtEq, take(high)));
             *expr = negate_if(*negated, binary(lower, Op::And, upper));
         }
-        Expr::InList { expr: value, list, .. } if list.iter().any(is_number) => {
-            list.iter_mut().chain([&mut **value]).for_each(to_number);
+        Expr::InList { expr: value, list, negated } if list.iter().any(is_number) => {
+            *expr = in_numbers(take(value), std::mem::take(list), *negated);
+        }
+        Expr::InList { expr: value, list, .. } if list.iter().all(is_boolean) => {
+            list.iter_mut().chain([&mut **value]).for_each(|one| *one = cast(take(one), DataType::Text));
         }
         Expr::IsDistinctFrom(left, right) | Expr::IsNotDistinctFrom(left, right) => {
-            unify_numbers(&mut [left, right])
+            unify_types(&mut [left, right])
         }
         Expr::Case { operand, conditions, else_result, .. } => {
             rewrite_case(operand.take().as_deref(), conditions, else_result.as_deref_mut())
@@ -77,6 +81,25 @@ pub(super) fn rewrite_operator(expr: &mut Expr) -> Result<()> {
         _ => {}
     }
     Ok(())
+}
+
+/// Texts in the list that are no numbers are still compared as texts.
+fn in_numbers(value: Expr, list: Vec<Expr>, negated: bool) -> Expr {
+    let is_text = |one: &Expr| as_text(one).is_some_and(|text| parse_number(text).is_none());
+    let (texts, mut numbers): (Vec<Expr>, Vec<Expr>) = list.into_iter().partition(is_text);
+    let mut number = value.clone();
+    numbers.iter_mut().chain([&mut number]).for_each(to_plain_number);
+    let in_list = |value, list| Expr::InList { expr: Box::new(value), list, negated };
+    if texts.is_empty() {
+        return in_list(number, numbers);
+    }
+    // A text that is no number differs from all numbers.
+    let numbers = Box::new(in_list(number, numbers));
+    if negated {
+        binary(in_list(value, texts), Op::And, Expr::IsNotFalse(numbers))
+    } else {
+        binary(in_list(value, texts), Op::Or, Expr::IsTrue(numbers))
+    }
 }
 
 fn rewrite_match(expr: &mut Expr) -> Result<()> {
@@ -147,7 +170,7 @@ fn rewrite_case(operand: Option<&Expr>, branches: &mut [CaseWhen], otherwise: Op
         }
     }
     let results = branches.iter_mut().map(|when| &mut when.result).chain(otherwise);
-    unify_numbers(&mut results.collect::<Vec<_>>());
+    unify_types(&mut results.collect::<Vec<_>>());
 }
 
 pub(super) fn check_regex(regex: &Expr) -> Result<&str> {
@@ -169,16 +192,17 @@ pub(super) fn classify(data_type: &DataType) -> TypeClass {
 }
 
 /// Only the cast of a literal can fail, because that is a mistake in the statement.
-fn cast(value: Expr, data_type: DataType) -> Expr {
+pub(super) fn cast(value: Expr, data_type: DataType) -> Expr {
     let kind = if matches!(value, Expr::Value(_)) { CastKind::Cast } else { CastKind::TryCast };
     let to = |kind, value, data_type| Expr::Cast { kind, expr: Box::new(value), data_type, format: None };
+    let seconds = |value| call("seconds", [value]);
     match classify(&data_type) {
         TypeClass::Float => {
-            to(CastKind::TryCast, call("number", [value]), DataType::Double(ExactNumberInfo::None))
+            to(CastKind::TryCast, call("number", [seconds(value)]), DataType::Double(ExactNumberInfo::None))
         }
         // A float would lose the last digits of a large id.
         TypeClass::Integer => {
-            let ways = [value.clone(), call("number", [value])];
+            let ways = [seconds(value.clone()), call("number", [seconds(value)])];
             call("coalesce", ways.map(|way| to(CastKind::TryCast, way, DataType::BigInt(None))))
         }
         TypeClass::Text => to(kind, value, DataType::Text),

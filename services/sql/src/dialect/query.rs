@@ -4,7 +4,7 @@ use datafusion::error::Result;
 use datafusion::sql::sqlparser::ast::{
     BinaryOperator, Distinct, Expr, GroupByExpr, Ident, JoinConstraint, JoinOperator, LimitClause,
     ObjectName, OrderBy, OrderByKind, Query, Select, SelectItem, SelectItemQualifiedWildcardKind, SetExpr,
-    Spanned, TableAlias, TableFactor, TableWithJoins, Value, VisitMut,
+    SetOperator, SetQuantifier, Spanned, TableAlias, TableFactor, TableWithJoins, Value, VisitMut,
 };
 use datafusion::sql::sqlparser::tokenizer::Span;
 use larch_proto::sql::Parameter;
@@ -59,6 +59,12 @@ impl<'p> Rewriter<'p> {
         let result = match body {
             SetExpr::Select(select) => return self.select(select, order),
             SetExpr::Query(query) => self.query(query)?,
+            // DataFusion would not count the copies of a row.
+            SetExpr::SetOperation { op, set_quantifier: SetQuantifier::All, .. }
+                if *op != SetOperator::Union =>
+            {
+                return Err(mistake(Span::empty(), format!("{op} ALL is not supported; leave out ALL")));
+            }
             SetExpr::SetOperation { left, right, .. } => {
                 let result = self.body(left, None)?;
                 self.body(right, None)?;

@@ -95,6 +95,10 @@ fn replace_tokens(tokens: Vec<TokenWithSpan>) -> Result<Vec<TokenWithSpan>> {
             {
                 return Err(mistake(span, "there is no type for JSON; use json_get(text, 'key')"));
             }
+            (Some((Token::Eq, before)), Token::Tilde) => {
+                return Err(mistake(before, "=~ is LogQL; use ~, which matches any part of the text"));
+            }
+            (_, Token::Overlap) => return Err(mistake(span, "&& is not supported; use AND")),
             // The parser would take `SELECT top` for a limit.
             (_, Token::Word(word)) if word.keyword == Keyword::TOP => {
                 replaced.push(TokenWithSpan::new(Token::make_word(&word.value, Some('"')), span));
@@ -120,7 +124,22 @@ fn replace_tokens(tokens: Vec<TokenWithSpan>) -> Result<Vec<TokenWithSpan>> {
         let start = replaced.pop().map_or(span, |last| last.span);
         replaced.extend([TokenWithSpan::new(first, start), TokenWithSpan::new(second, start.union(&span))]);
     }
+    quote_interval_names(&mut replaced);
     Ok(replaced)
+}
+
+/// `interval` is a name, unless it is a type or its length follows.
+fn quote_interval_names(tokens: &mut [TokenWithSpan]) {
+    let is = |token: &Token, keyword| matches!(token, Token::Word(word) if word.keyword == keyword);
+    for place in 1..tokens.len() {
+        let (before, behind) = (&tokens[place - 1].token, tokens.get(place + 1).map(|one| &one.token));
+        let is_type = *before == Token::DoubleColon || is(before, Keyword::AS);
+        let has_length =
+            matches!(behind, Some(Token::SingleQuotedString(_) | Token::Number(..) | Token::Placeholder(_)));
+        if !is_type && !has_length && is(&tokens[place].token, Keyword::INTERVAL) {
+            tokens[place].token = Token::make_word(&tokens[place].token.to_string(), Some('"'));
+        }
+    }
 }
 
 /// The parser appends the place to its text: `Expected: x, found: y at Line: 1, Column: 8`.

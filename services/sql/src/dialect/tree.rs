@@ -86,9 +86,16 @@ pub(super) fn to_number(expr: &mut Expr) {
     }
 }
 
+/// Like [`to_number`], and converts the difference of two times to seconds.
+pub(super) fn to_plain_number(expr: &mut Expr) {
+    if !is_number(expr) {
+        *expr = call("number", [call("seconds", [take(expr)])]);
+    }
+}
+
 /// Converts the value to a number, or to NULL if its comparison with 0 fails.
 pub(super) fn null_unless(expr: &mut Expr, op: BinaryOperator) {
-    to_number(expr);
+    to_plain_number(expr);
     let condition = binary(expr.clone(), op, Expr::value(Value::Number("0".to_owned(), false)));
     let (case_token, end_token) = (AttachedToken::empty(), AttachedToken::empty());
     let conditions = vec![CaseWhen { condition, result: take(expr) }];
@@ -114,13 +121,21 @@ pub(super) fn is_number(expr: &Expr) -> bool {
     }
 }
 
+pub(super) fn is_boolean(expr: &Expr) -> bool {
+    matches!(expr, Expr::Value(value) if matches!(value.value, Value::Boolean(_)))
+}
+
 pub(super) fn as_text(expr: &Expr) -> Option<&str> {
     let Expr::Value(value) = expr else { return None };
     if let Value::SingleQuotedString(text) = &value.value { Some(text) } else { None }
 }
 
 /// Alternatives need one type. A number among them makes all of them numbers, unless there is a literal text too.
-pub(super) fn unify_numbers(alternatives: &mut [&mut Expr]) {
+/// A boolean makes them conditions.
+pub(super) fn unify_types(alternatives: &mut [&mut Expr]) {
+    if alternatives.iter().any(|one| is_boolean(one)) {
+        alternatives.iter_mut().for_each(|one| to_condition(one));
+    }
     if alternatives.iter().any(|one| is_number(one)) && alternatives.iter().all(|one| as_text(one).is_none())
     {
         alternatives.iter_mut().filter(|one| !matches!(one, Expr::Value(_))).for_each(|one| to_number(one));

@@ -4,4 +4,4 @@ mod percentile;
 mod scalar;
 
 pub(crate) use percentile::percentile;
-pub(crate) use scalar::{Scalar, is_text};
+pub(crate) use scalar::{Scalar, is_text, to_seconds};

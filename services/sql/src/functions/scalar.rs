@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use datafusion::arrow::array::{ArrayRef, AsArray, BinaryArray, BooleanArray, Float64Array, StringArray};
 use datafusion::arrow::compute::cast;
-use datafusion::arrow::datatypes::DataType;
+use datafusion::arrow::datatypes::{DataType, Float64Type, Int64Type, TimeUnit};
 use datafusion::error::{DataFusionError, Result};
 use datafusion::logical_expr::simplify::{ExprSimplifyResult, SimplifyContext};
 use datafusion::logical_expr::{
@@ -18,6 +18,8 @@ use serde_json::Value;
 pub(crate) enum Scalar {
     /// Converts texts and booleans, and leaves other types as they are.
     Number,
+    /// Converts the difference of two times, and leaves other types as they are.
+    Seconds,
     /// Sorts the numbers among texts by value and first. It leaves other types as they are.
     SortKey,
     JsonGet,
@@ -34,11 +36,18 @@ struct Function {
 }
 
 impl Scalar {
-    pub(crate) const ALL: [Self; 6] =
-        [Self::Number, Self::SortKey, Self::JsonGet, Self::RegexpLike, Self::RegexpExtract, Self::Logql];
+    pub(crate) const ALL: [Self; 7] = [
+        Self::Number,
+        Self::Seconds,
+        Self::SortKey,
+        Self::JsonGet,
+        Self::RegexpLike,
+        Self::RegexpExtract,
+        Self::Logql,
+    ];
 
     pub(crate) fn function(self) -> ScalarUDF {
-        let arguments = if matches!(self, Self::Number | Self::SortKey) { 1 } else { 2 };
+        let arguments = if matches!(self, Self::Number | Self::Seconds | Self::SortKey) { 1 } else { 2 };
         Function { kind: self, signature: Signature::any(arguments, Volatility::Immutable) }.into()
     }
 
@@ -51,6 +60,7 @@ impl Scalar {
     const fn name(self) -> &'static str {
         match self {
             Self::Number => "number",
+            Self::Seconds => "seconds",
             Self::SortKey => "sort_key",
             Self::JsonGet => "json_get",
             Self::RegexpLike => "regexp_like",
@@ -63,6 +73,7 @@ impl Scalar {
     fn keeps(self, input: &DataType) -> bool {
         match self {
             Self::Number => !is_text(input) && !matches!(input, DataType::Boolean | DataType::Null),
+            Self::Seconds => !matches!(input, DataType::Duration(_)),
             Self::SortKey => !is_text(input),
             _ => false,
         }
@@ -85,7 +96,7 @@ impl ScalarUDFImpl for Function {
     fn return_type(&self, inputs: &[DataType]) -> Result<DataType> {
         Ok(match (self.kind, inputs) {
             (kind, [input]) if kind.keeps(input) => input.clone(),
-            (Scalar::Number, _) => DataType::Float64,
+            (Scalar::Number | Scalar::Seconds, _) => DataType::Float64,
             (Scalar::SortKey, _) => DataType::Binary,
             (Scalar::JsonGet | Scalar::RegexpExtract, _) => DataType::Utf8,
             (Scalar::RegexpLike | Scalar::Logql, _) => DataType::Boolean,
@@ -106,13 +117,18 @@ impl ScalarUDFImpl for Function {
         if self.kind.keeps(first.data_type()) {
             return Ok(ColumnarValue::Array(first));
         }
+        if self.kind == Scalar::Seconds {
+            return Ok(ColumnarValue::Array(to_seconds(&first)?));
+        }
         if self.kind == Scalar::Number && !is_text(first.data_type()) {
             return Ok(ColumnarValue::Array(cast(&first, &DataType::Float64)?));
         }
         let texts = cast(&first, &DataType::Utf8)?;
         let texts = texts.as_string::<i32>().iter();
         let result: ArrayRef = match self.kind {
-            Scalar::Number => Arc::new(texts.map(|text| parse_number(text?)).collect::<Float64Array>()),
+            Scalar::Number | Scalar::Seconds => {
+                Arc::new(texts.map(|text| parse_number(text?)).collect::<Float64Array>())
+            }
             Scalar::SortKey => Arc::new(texts.map(|text| text.map(sort_key)).collect::<BinaryArray>()),
             Scalar::JsonGet => {
                 let keys = cast(&call.args[1].to_array(call.number_rows)?, &DataType::Utf8)?;
@@ -136,6 +152,11 @@ impl ScalarUDFImpl for Function {
         };
         Ok(ColumnarValue::Array(result))
     }
+}
+
+pub(crate) fn to_seconds(durations: &ArrayRef) -> Result<ArrayRef> {
+    let nanos = cast(&cast(durations, &DataType::Duration(TimeUnit::Nanosecond))?, &DataType::Int64)?;
+    Ok(Arc::new(nanos.as_primitive::<Int64Type>().unary::<_, Float64Type>(|nanos| nanos as f64 / 1e9)))
 }
 
 fn sort_key(text: &str) -> Vec<u8> {
