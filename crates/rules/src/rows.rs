@@ -33,6 +33,7 @@ const MAX_LABEL_BYTES: usize = 2 << 10;
 pub struct Column<'a> {
     pub name: &'a str,
     pub is_number: bool,
+    pub is_boolean: bool,
 }
 
 /// The result of a rule's expression or statement.
@@ -45,8 +46,12 @@ pub struct QueryResult {
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidRows {
-    #[error("the column {} needs a name of letters, digits and underscores: give it one with AS", quoted(.0))]
+    #[error("the column {} needs a name of letters, digits and underscores: give it one with AS that does not start with __", quoted(.0))]
     Name(String),
+    #[error(
+        "the column value is a condition, but each row is an alert: move the condition to HAVING or WHERE"
+    )]
+    BooleanValue,
     #[error("two columns have the name {}: rename one with AS", quoted(.0))]
     RepeatedName(String),
     #[error(
@@ -135,8 +140,8 @@ fn parts<'a>(columns: &[Column<'a>], kind: RuleKind) -> Result<Vec<Part<'a>>, In
 
 /// The column `value`, or else the only number. As a label, a count would start a new alert whenever it changes.
 fn value_column<'a>(columns: &[Column<'a>]) -> Result<Option<&'a str>, InvalidRows> {
-    if columns.iter().any(|column| column.name == VALUE) {
-        return Ok(Some(VALUE));
+    if let Some(column) = columns.iter().find(|column| column.name == VALUE) {
+        return if column.is_boolean { Err(InvalidRows::BooleanValue) } else { Ok(Some(VALUE)) };
     }
     let mut numbers =
         columns.iter().filter(|column| column.is_number && !column.name.starts_with(ANNOTATION_PREFIX));
@@ -190,11 +195,15 @@ mod tests {
         RuleKind::Alerting(AlertTiming::default())
     }
 
-    /// The first line has the columns, of which numbers start with `#`. Commas separate cells, and `-` is NULL.
+    /// The first line has the columns, of which numbers start with `#` and booleans with `?`. Commas separate cells, and `-` is NULL.
     fn read(table: &str, kind: RuleKind, budget: &mut RuleBudget<'_>) -> Result<QueryResult, InvalidRows> {
         let mut lines = table.split('\n').map(|line| line.split(','));
         let columns: Vec<Column<'_>> = (lines.next().unwrap())
-            .map(|name| Column { name: name.trim_start_matches('#'), is_number: name.starts_with('#') })
+            .map(|name| Column {
+                name: name.trim_start_matches(['#', '?']),
+                is_number: name.starts_with('#'),
+                is_boolean: name.starts_with('?'),
+            })
             .collect();
         let rows = lines.map(|cells| cells.map(|cell| (cell != "-").then(|| cell.to_owned())).collect());
         QueryResult::of_rows(&columns, rows, kind, budget)
@@ -238,6 +247,7 @@ mod tests {
             let want = format!("the column \"{name}\" needs a name of letters, digits and underscores");
             check(&format!("#value,{name}"), alerting(), &want);
         }
+        check("?value", alerting(), "the column value is a condition, but each row is an alert");
         check("app,app", alerting(), r#"two columns have the name "app""#);
         check("#errors,#total", alerting(), r#"the columns "errors" and "total" are both numbers"#);
         check("app,#value\nweb,1\nweb,2", alerting(), r#"several rows have the labels {app="web"}"#);

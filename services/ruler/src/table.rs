@@ -48,7 +48,11 @@ pub(crate) fn read_table(
     let Table { columns, rows } = serde_json::from_slice(json)?;
     let columns: Vec<Column<'_>> = columns
         .iter()
-        .map(|TableColumn { name, kind }| Column { name, is_number: kind == "integer" || kind == "float" })
+        .map(|TableColumn { name, kind }| Column {
+            name,
+            is_number: kind == "integer" || kind == "float",
+            is_boolean: kind == "boolean",
+        })
         .collect();
     let rows = rows.into_iter().map(|row| row.into_iter().map(text).collect());
     Ok(QueryResult::of_rows(&columns, rows, kind, budget)?)
