@@ -208,7 +208,7 @@ impl Export<'_> {
         let mut writer = PartWriter::new(&self.client, &self.query, &files, index);
         while !part.is_read {
             writer.advance(&mut part).await?;
-            self.save(index, &part, &writer.warnings)?;
+            self.save(index, &part, &BTreeSet::new())?;
         }
         Ok(())
     }

@@ -3,7 +3,6 @@
 //! A statement has limits on its time and memory, and a Parquet file cannot be continued. So a part is read in slices of
 //! time, each into a file of its own. A slice that has too many rows, or that fails, is halved.
 
-use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::ErrorKind;
 use std::path::Path;
@@ -36,8 +35,6 @@ pub(super) struct PartWriter<'a> {
     folder: &'a Path,
     index: usize,
     size: SliceSize,
-    /// Why rows may be missing, as the server says.
-    pub(super) warnings: BTreeSet<String>,
 }
 
 /// Adapts slices to the density of rows and to the limits of the server.
@@ -114,7 +111,7 @@ pub(super) fn publish(folder: &Path, bytes: u64, target: &Path) -> Result<(), Fa
 impl<'a> PartWriter<'a> {
     pub(super) fn new(client: &'a Client, query: &'a LogExpr, folder: &'a Path, index: usize) -> Self {
         let size = SliceSize { nanos: i64::MAX, max_rows: MAX_FILE_ROWS };
-        Self { client, query, folder, index, size, warnings: BTreeSet::new() }
+        Self { client, query, folder, index, size }
     }
 
     /// Writes the next slice, and adds it to the part. The part must be saved before the next call.
@@ -164,7 +161,10 @@ impl<'a> PartWriter<'a> {
         if rows > self.size.max_rows && self.size.nanos > 1 {
             return Ok(Attempt::TooManyRows);
         }
-        self.warnings.extend(counted.warnings);
+        // The server would refuse the file.
+        if let Some(warning) = counted.warnings.first() {
+            return Err(Failure::Server(format!("{warning}; an export to .jsonl gets the other rows")));
+        }
         if rows == 0 {
             return Ok(Attempt::Written { rows, bytes: 0 });
         }
