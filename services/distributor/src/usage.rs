@@ -192,7 +192,9 @@ impl Drop for Unanswered<'_> {
 /// Splits rows into new and repeated ones.
 fn split_off(all: Volume, duplicates: Volume) -> (Volume, Volume) {
     let (rows, line_bytes) = (duplicates.rows.min(all.rows), duplicates.line_bytes.min(all.line_bytes));
-    let metadata_bytes = duplicates.metadata_bytes.min(all.metadata_bytes);
+    // Ingesters do not count the level of an imported row, and older ones count no metadata.
+    let metadata_bytes =
+        if rows == all.rows { all.metadata_bytes } else { duplicates.metadata_bytes.min(all.metadata_bytes) };
     let new = Volume {
         rows: all.rows - rows,
         line_bytes: all.line_bytes - line_bytes,
@@ -211,6 +213,11 @@ mod tests {
     use super::*;
 
     const ROW: Volume = Volume { rows: 1, line_bytes: 10, metadata_bytes: 2 };
+
+    #[test]
+    fn nothing_of_a_whole_repetition_is_new() {
+        assert_eq!(split_off(ROW, Volume { metadata_bytes: 0, ..ROW }).0.bytes(), 0);
+    }
 
     #[test]
     fn series_are_bounded() {

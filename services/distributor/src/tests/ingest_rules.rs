@@ -196,7 +196,7 @@ fn templates_do_not_copy_hidden_values() {
             json!({"@mt": "{C}-{A} {A}.{C} {Ip}.{A} {Ip}.1", "A": 1, "C": card, "Ip": "10.0.0.1"}),
             "{C}-1 1.{C} {Ip}.1 {Ip}.1",
         ),
-        (json!({"@mt": "from {Ip}, ({Ip}).", "Ip": "10.0.0.1"}), "from [redacted:], ([redacted:])."),
+        (json!({"@mt": "from {Ip}:80, ({Ip}).", "Ip": "10.0.0.1"}), "from [redacted:]:80, ([redacted:])."),
         (json!({"@mt": "{Name} is {Value}", "Name": "DB_PASSWORD", "Value": "S"}), "DB_PASSWORD is {Value}"),
         (json!({"@mt": "{Pin:000}", "Pin": 4321}), "{Pin:000}"),
     ] {

@@ -79,7 +79,7 @@ fn touches_word(before: &str, after: &str) -> bool {
     fn is_joined(mut neighbours: impl Iterator<Item = char>) -> bool {
         let is_in_word = |c: char| c.is_alphanumeric() || c == '_' || c == '{';
         let nearest = neighbours.next();
-        let is_link = nearest.is_some_and(|c| ".-:+@%/".contains(c));
+        let is_link = nearest.is_some_and(|c| ".-+@%".contains(c));
         if is_link { neighbours.next().is_some_and(|c| c != ' ') } else { nearest.is_some_and(is_in_word) }
     }
     is_joined(before.chars().rev()) || is_joined(after.chars())
