@@ -48,9 +48,7 @@ pub struct QueryResult {
 pub enum InvalidRows {
     #[error("the column {} needs a name of letters, digits and underscores: give it one with AS that does not start with __", quoted(.0))]
     Name(String),
-    #[error(
-        "the column value is a condition, but each row is an alert: move the condition to HAVING or WHERE"
-    )]
+    #[error("the column value is a condition: make it a number, and move the condition to HAVING or WHERE")]
     BooleanValue,
     #[error("two columns have the name {}: rename one with AS", quoted(.0))]
     RepeatedName(String),
@@ -247,7 +245,7 @@ mod tests {
             let want = format!("the column \"{name}\" needs a name of letters, digits and underscores");
             check(&format!("#value,{name}"), alerting(), &want);
         }
-        check("?value", alerting(), "the column value is a condition, but each row is an alert");
+        check("?value", alerting(), "the column value is a condition");
         check("app,app", alerting(), r#"two columns have the name "app""#);
         check("#errors,#total", alerting(), r#"the columns "errors" and "total" are both numbers"#);
         check("app,#value\nweb,1\nweb,2", alerting(), r#"several rows have the labels {app="web"}"#);

@@ -120,6 +120,7 @@ fn a_group_with_a_mistake_is_refused() {
         ("SELECT cout(*) FROM logs WHERE @t > now() - 5m", "line 1, column 8: "),
         ("SELECT count(*) FROM logs", "time"),
         ("SELECT count(*) AS value, max(took) FROM logs WHERE @t > now() - 5m", "give it one with AS"),
+        ("SELECT count(*) > 5 AS value FROM logs WHERE @t > now() - 5m", "move the condition to HAVING"),
         ("DROP TABLE logs", "SELECT"),
     ] {
         let answer = store(&server, &json!({"name": "g", "rules": [{"alert": "A", "sql": sql}]}).to_string());

@@ -52,6 +52,14 @@ fn values_of_different_types_meet() {
             "SELECT interval, from_unixtime(size) FROM logs WHERE ok".to_owned(),
             json!([null, "1970-01-01T00:00:09Z"]),
         ),
+        (format!("SELECT coalesce(d, 0), greatest(d, 0), number(d) > 1 {gap}"), json!([2.0, 2.0, true])),
+        ("SELECT count(*) FROM logs WHERE id IS NOT DISTINCT FROM false".to_owned(), json!([0])),
+        ("SELECT count(*) FROM logs WHERE '' = '' OR n::float > ''".to_owned(), json!([3])),
+        ("SELECT now() + INTERVAL -1 DAY < now() - 1h / 2.0, 1s < 1m".to_owned(), json!([true, true])),
+        (
+            "SELECT '2026-03-04 09:00' AT TIME ZONE 'UTC' AT TIME ZONE 'Asia/Tokyo'".to_owned(),
+            json!(["2026-03-04T18:00:00Z"]),
+        ),
     ] {
         assert_eq!(json!(server.table("acme", &statement).rows), json!([expected]), "{statement}");
     }

@@ -28,7 +28,7 @@ const OTHERS: &str = "abs ceil exp floor ln log10 log2 number power round sqrt t
     coalesce field greatest has json_get label least logql meta nullif";
 
 /// Their first argument is converted.
-const OF_NUMBERS: &str = "median stddev stddev_pop var var_pop abs exp number round trunc";
+const OF_NUMBERS: &str = "median stddev stddev_pop var var_pop abs exp round trunc";
 
 /// The same, but they keep the difference of two times, so that an interval can be compared with their result.
 const OF_NUMBERS_OR_DURATIONS: &str = "avg max min sum";
@@ -87,8 +87,10 @@ pub(super) fn rewrite_call(expr: &mut Expr, scopes: &mut Scopes) -> Result<()> {
             return Err(wrong("a format as for strftime, such as '%Y-%m-%d %H:%M'"));
         }
         ("coalesce" | "nullif", all) => unify_types(all),
-        ("greatest" | "least", all) => all.iter_mut().for_each(|one| to_number(one)),
-        ("power", all) => all.iter_mut().for_each(|one| to_plain_number(one)),
+        ("greatest" | "least", all) if !all.iter().any(|one| is_number(one)) => {
+            all.iter_mut().for_each(|one| to_number(one))
+        }
+        ("greatest" | "least" | "power", all) => all.iter_mut().for_each(|one| to_plain_number(one)),
         ("from_unixtime", [value, ..]) => **value = cast(take(value), DataType::BigInt(None)),
         ("bool_and" | "bool_or", [value]) => to_condition(value),
         // DataFusion fails outside of their domains.

@@ -138,7 +138,8 @@ fn rewrite_match(expr: &mut Expr) -> Result<()> {
 /// that clock, and is converted back.
 fn at_time_zone(time: Expr, zone: Expr) -> Expr {
     if as_text(&zone).is_some_and(|zone| zone.eq_ignore_ascii_case("UTC")) {
-        return cast(time, DataType::Timestamp(None, TimezoneInfo::None));
+        // In parentheses, it is no literal for a further conversion.
+        return Expr::Nested(Box::new(cast(time, DataType::Timestamp(None, TimezoneInfo::None))));
     }
     let is_converted = |inner: &Expr| {
         if matches!(inner, Expr::AtTimeZone { .. }) {

@@ -134,8 +134,16 @@ fn quote_interval_names(tokens: &mut [TokenWithSpan]) {
     for place in 1..tokens.len() {
         let (before, behind) = (&tokens[place - 1].token, tokens.get(place + 1).map(|one| &one.token));
         let is_type = *before == Token::DoubleColon || is(before, Keyword::AS);
-        let has_length =
-            matches!(behind, Some(Token::SingleQuotedString(_) | Token::Number(..) | Token::Placeholder(_)));
+        let has_length = matches!(
+            behind,
+            Some(
+                Token::SingleQuotedString(_)
+                    | Token::Number(..)
+                    | Token::Placeholder(_)
+                    | Token::Minus
+                    | Token::Plus
+            )
+        );
         if !is_type && !has_length && is(&tokens[place].token, Keyword::INTERVAL) {
             tokens[place].token = Token::make_word(&tokens[place].token.to_string(), Some('"'));
         }

@@ -5,8 +5,8 @@ use std::ops::ControlFlow;
 use datafusion::error::Result;
 use datafusion::sql::sqlparser::ast::helpers::attached_token::AttachedToken;
 use datafusion::sql::sqlparser::ast::{
-    BinaryOperator, CaseWhen, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArgumentList,
-    FunctionArguments, Ident, ObjectName, Query, UnaryOperator, Value, Visit, Visitor,
+    BinaryOperator, CaseWhen, CastKind, DataType, Expr, Function, FunctionArg, FunctionArgExpr,
+    FunctionArgumentList, FunctionArguments, Ident, ObjectName, Query, UnaryOperator, Value, Visit, Visitor,
 };
 use datafusion::sql::sqlparser::tokenizer::Span;
 
@@ -131,13 +131,19 @@ pub(super) fn as_text(expr: &Expr) -> Option<&str> {
 }
 
 /// Alternatives need one type. A number among them makes all of them numbers, unless there is a literal text too.
-/// A boolean makes them conditions.
+/// A boolean makes them booleans.
 pub(super) fn unify_types(alternatives: &mut [&mut Expr]) {
     if alternatives.iter().any(|one| is_boolean(one)) {
-        alternatives.iter_mut().for_each(|one| to_condition(one));
+        for one in alternatives.iter_mut().filter(|one| !matches!(one, Expr::Value(_))) {
+            let (kind, expr) = (CastKind::TryCast, Box::new(take(one)));
+            **one = Expr::Cast { kind, expr, data_type: DataType::Boolean, format: None };
+        }
     }
     if alternatives.iter().any(|one| is_number(one)) && alternatives.iter().all(|one| as_text(one).is_none())
     {
-        alternatives.iter_mut().filter(|one| !matches!(one, Expr::Value(_))).for_each(|one| to_number(one));
+        alternatives
+            .iter_mut()
+            .filter(|one| !matches!(one, Expr::Value(_)))
+            .for_each(|one| to_plain_number(one));
     }
 }

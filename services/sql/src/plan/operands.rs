@@ -5,7 +5,7 @@ use datafusion::common::{DFSchema, ScalarValue, plan_err};
 use datafusion::error::Result;
 use datafusion::functions::core::expr_fn::nullif;
 use datafusion::logical_expr::planner::{ExprPlanner, PlannerResult, RawBinaryExpr};
-use datafusion::logical_expr::{Expr, ExprSchemable, cast, lit, try_cast};
+use datafusion::logical_expr::{BinaryExpr, Expr, ExprSchemable, Operator, cast, lit, try_cast};
 use datafusion::sql::sqlparser::ast::BinaryOperator as Op;
 use larch_proto::sql::parse_number;
 use larch_types::{Span, quoted};
@@ -60,25 +60,27 @@ fn check_types(op: &Op, types: [&DataType; 2], operands: [&Expr; 2]) -> Result<(
         let literal = literal_text(operands[other]);
         let is_field = is_text(types[other]) && literal.is_none();
         let is_number = types[other].is_numeric();
+        let is_difference = matches!(operands[own], Expr::BinaryExpr(BinaryExpr { op: Operator::Minus, .. }));
         match (types[own], literal) {
             (DataType::Timestamp(..), _) if is_number => {
                 return plan_err!(
                     "a time cannot meet a number; use a length such as 1h, or convert with from_unixtime() or to_unixtime()"
                 );
             }
+            (DataType::Interval(_), _) if *op == Op::Divide && own == 0 && types[other].is_floating() => {}
             (DataType::Interval(_), _) if matches!(op, Op::Multiply | Op::Divide) => {
                 return plan_err!(
-                    "an interval cannot be multiplied or divided; write its whole length, such as 3h"
+                    "an interval can only be divided by a float; write its whole length, such as 3h"
                 );
             }
             (DataType::Interval(_), _) if is_number || (is_field && !matches!(op, Op::Plus | Op::Minus)) => {
                 return plan_err!(
-                    "a number has no unit, so it cannot meet an interval; write 500 instead of 500ms"
+                    "a number has no unit, so it cannot meet an interval; write a plain number, in seconds for a difference of times"
                 );
             }
-            (own, Some(text)) if own.is_numeric() && parse_number(text).is_none() => {
+            (own, Some(text)) if own.is_numeric() && is_difference && parse_number(text).is_none() => {
                 return plan_err!(
-                    "{} is no number, but meets one; a name with dashes needs double quotes, as in \"user-agent\"",
+                    "{} is no number, but meets a difference; a name with dashes needs double quotes, as in \"user-agent\"",
                     quoted(text)
                 );
             }
