@@ -4,13 +4,14 @@
 //! trust their indexes.
 
 use bytes::Bytes;
+use larch_values::Value;
 use prost::Message;
 
 use crate::InvalidMessage;
 pub use crate::wire::sql::{
-    Block, Condition, Format, FromEngine, Grouping, Measure, MeasureKind, NumberColumn, NumberRange,
-    Parameter, Plan, Scan, Source, SourceKind, Statement, TableBatch, TableColumn, TableQuestion, TextColumn,
-    TimeOrder, ToEngine, from_engine, to_engine,
+    Block, Bound, Condition, EntryKind, Format, FromEngine, Grouping, Measure, MeasureKind, Parameter, Plan,
+    Scan, Source, SourceKind, Statement, TableBatch, TableColumn, TableQuestion, TextColumn, TimeOrder,
+    ToEngine, Total, TotalColumn, from_engine, to_engine,
 };
 
 /// A piece with a larger result fails with [`PIECE_TOO_LARGE`], and the query-frontend splits it. A query-frontend has memory
@@ -21,12 +22,6 @@ pub const PIECE_TOO_LARGE: &str = "the result of a piece exceeds 32 MB";
 /// A statement has at most this many scans, and each scan this many columns. Each column costs a pass over every chunk.
 pub const MAX_SCANS: usize = 8;
 pub const MAX_COLUMNS: usize = 128;
-
-/// The value of a text as a number. Queriers and `larch-sql` must agree on it.
-pub fn parse_number(text: &str) -> Option<f64> {
-    // The sum turns -0 into 0.
-    text.parse().ok().filter(|number: &f64| number.is_finite()).map(|number| number + 0.0)
-}
 
 /// A message with its length in front.
 pub fn encode_frame(message: &impl Message) -> Vec<u8> {
@@ -70,6 +65,40 @@ impl TextColumn {
         self.entry(*self.codes.get(row)?)
     }
 
+    #[inline]
+    pub fn kind(&self, code: u32) -> EntryKind {
+        let kind = code.checked_sub(1).and_then(|index| self.kinds.get(index as usize));
+        kind.and_then(|kind| EntryKind::try_from(*kind).ok()).unwrap_or_default()
+    }
+
+    /// An entry with its type.
+    #[inline]
+    pub fn value(&self, code: u32) -> Option<Value<'_>> {
+        let text = self.entry(code)?;
+        Some(match self.kind(code) {
+            EntryKind::Unspecified => Value::Untyped(text),
+            EntryKind::JsonString => Value::Text(text),
+            EntryKind::Json => Value::Json(text),
+        })
+    }
+
+    /// Sets the kind of the entry that was added last.
+    #[inline]
+    pub fn set_last_kind(&mut self, kind: EntryKind) {
+        if kind != EntryKind::Unspecified {
+            self.kinds.resize(self.ends.len().saturating_sub(1), EntryKind::Unspecified.into());
+            self.kinds.push(kind.into());
+        }
+    }
+
+    /// Copies an entry of another column, and returns its code here.
+    pub fn copy_entry(&mut self, other: &Self, code: u32) -> u32 {
+        let Some(text) = other.entry(code) else { return 0 };
+        let new = self.add_entry(text);
+        self.set_last_kind(other.kind(code));
+        new
+    }
+
     /// Adds an entry, and returns its code. Callers keep columns far below 4 GB.
     #[inline]
     pub fn add_entry(&mut self, text: &str) -> u32 {
@@ -89,16 +118,9 @@ mod tests {
             entries: "aäb".to_owned(),
             ends: vec![1, 2, 4, 3, 9],
             codes: vec![0, 1, 2, 4, 5, 6],
+            kinds: vec![9],
         };
         let values: Vec<_> = (0..7).map(|row| column.get(row)).collect();
         assert_eq!(values, [None, Some("a"), None, None, None, None, None]);
-    }
-
-    #[test]
-    fn only_finite_numbers_count() {
-        let numbers = ["12", "-1.5e2", "-0", "NaN", "inf", "1e999", " 1", "", "12ms"].map(parse_number);
-        assert_eq!(numbers[..3], [Some(12.0), Some(-150.0), Some(0.0)]);
-        assert!(numbers[2].is_some_and(f64::is_sign_positive));
-        assert_eq!(numbers[3..], [None; 6]);
     }
 }

@@ -13,10 +13,16 @@ pub(crate) const TIMESTAMP: &str = "`timestamp`";
 /// All times are in UTC. A zone would only cause casts.
 pub(crate) const TIME: DataType = DataType::Timestamp(TimeUnit::Nanosecond, None);
 
+/// Values as rows have them. A result shows them as texts.
+pub(crate) const FIELD: DataType = DataType::Binary;
+
+/// Values that a statement has computed. A result shows them as numbers if all of them are.
+pub(crate) const COMPUTED: DataType = DataType::LargeBinary;
+
 /// The columns of `*`, behind the timestamp.
 const STANDARD: [&str; 5] = ["level", "message", "labels", "metadata", "line"];
 
-/// The columns with texts.
+/// The columns with values.
 #[derive(Debug)]
 pub(crate) struct Columns(Vec<Column>);
 
@@ -87,6 +93,25 @@ impl Columns {
         self.insert(format!("`{path}`"), &path, sources)
     }
 
+    /// Returns the column of a standard field of Seq, or of a member of it. `clef` is its name in a line that was stored as it came.
+    pub(crate) fn add_from_seq(&mut self, stored: &str, clef: &str, member: &str) -> String {
+        let with_member =
+            |name: &str| if member.is_empty() { name.to_owned() } else { format!("{name}.{member}") };
+        let path = with_member(stored);
+        // OpenTelemetry's input stores the attributes of a resource without a prefix.
+        let attribute = if stored == "resource" { member } else { &path };
+        let mut places = vec![(SourceKind::Field, path.clone()), (SourceKind::Field, with_member(clef))];
+        let stored_places =
+            [SourceKind::Label, SourceKind::Metadata].map(|kind| (kind, attribute.to_owned()));
+        // The label `service_name` may be a guess of Larch, so a resource in the line comes first.
+        let index = if stored == "resource" { places.len() } else { 0 };
+        places.splice(index..index, stored_places);
+        // A template without holes is not stored.
+        places.extend((stored == "message_template").then(|| (SourceKind::Field, "message".to_owned())));
+        let sources = places.iter().filter_map(|(kind, name)| source(*kind, name)).collect();
+        self.insert(format!("`{}`", with_member(clef)), &path, sources)
+    }
+
     /// Returns the column of `regexp_extract()` of another one. `None` if only the engine can compute it.
     pub(crate) fn add_extract(&mut self, of: &str, regex: &str) -> Option<String> {
         let sources = self.get(of).filter(|column| column.sources.extract.is_none())?.sources.sources.clone();
@@ -130,9 +155,9 @@ impl Columns {
     }
 
     pub(crate) fn schema(&self) -> SchemaRef {
-        let texts = self.0.iter().map(|column| Field::new(&column.name, DataType::Utf8, true));
+        let values = self.0.iter().map(|column| Field::new(&column.name, FIELD, true));
         Arc::new(Schema::new(
-            [Field::new(TIMESTAMP, TIME, false)].into_iter().chain(texts).collect::<Vec<_>>(),
+            [Field::new(TIMESTAMP, TIME, false)].into_iter().chain(values).collect::<Vec<_>>(),
         ))
     }
 

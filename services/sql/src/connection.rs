@@ -9,6 +9,10 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use larch_proto::sql::{FromEngine, ToEngine, decode_frame, encode_frame, from_engine, to_engine};
 use parking_lot::Mutex;
 
+/// A warning for aggregates of numbers.
+pub(crate) const NO_NUMBERS: &str =
+    "an aggregate of numbers has left out values that are no numbers; convert a time with to_unixtime()";
+
 #[derive(Debug)]
 pub(crate) struct Connection(Mutex<Receiver<to_engine::Kind>>);
 
@@ -24,6 +28,11 @@ impl Connection {
 
     pub(crate) fn receive(&self) -> io::Result<to_engine::Kind> {
         self.0.lock().recv().map_err(io::Error::other)
+    }
+
+    /// The frontend removes repetitions. Clients tell these warnings by their first word from those about missing rows.
+    pub(crate) fn warn(&self, text: &str) -> io::Result<()> {
+        self.send(from_engine::Kind::Warning(format!("note: {text}")))
     }
 
     pub(crate) fn send(&self, message: from_engine::Kind) -> io::Result<()> {

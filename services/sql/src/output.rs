@@ -1,11 +1,10 @@
-//! Writes the result of a statement. All formats have the same five types.
+//! Writes the result of a statement.
 
 use std::io::{self, BufWriter, Write};
 use std::sync::Arc;
 
-use datafusion::arrow::array::{ArrayRef, RecordBatch};
-use datafusion::arrow::compute::cast;
-use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef, TimeUnit};
+use datafusion::arrow::array::RecordBatch;
+use datafusion::arrow::datatypes::{Field, Schema, SchemaRef};
 use datafusion::arrow::json::writer::{JsonArray, LineDelimited};
 use datafusion::arrow::{csv, ipc, json};
 use datafusion::common::exec_err;
@@ -16,8 +15,9 @@ use parquet::basic::{Compression, ZstdLevel};
 use parquet::file::properties::WriterProperties;
 use serde_json::json;
 
+use crate::columns::COMPUTED;
 use crate::connection::Connection;
-use crate::functions::to_seconds;
+use crate::shown::{convert, shown_schema, type_name};
 
 /// A browser or a terminal can still show this many rows, and the frontend can hold them.
 pub(crate) const MAX_JSON_ROWS: usize = 10_000;
@@ -27,6 +27,15 @@ const PART_BYTES: usize = 256 << 10;
 
 /// A row group stays in memory until it is complete.
 const ROW_GROUP_BYTES: usize = 16 << 20;
+
+/// The first rows of a result tell the types of computed values. Besides their number, this limits their size.
+const HEAD_BYTES: usize = 16 << 20;
+
+/// The first rows of a result.
+struct Head {
+    batches: Vec<RecordBatch>,
+    is_complete: bool,
+}
 
 /// Sends all that is written as messages.
 struct Parts<'c>(&'c Connection);
@@ -38,20 +47,23 @@ pub(crate) fn write_result(
     schema: &Schema,
     batches: impl Iterator<Item = Result<RecordBatch>>,
 ) -> Result<u64> {
-    let fields =
-        schema.fields().iter().map(|field| Field::new(field.name(), output_type(field.data_type()).0, true));
-    let (shown, mut rows) = (Arc::new(Schema::new(fields.collect::<Vec<_>>())), 0);
+    let mut batches = batches.fuse();
+    let head = read_head(schema, &mut batches)?;
+    let shown = shown_schema(schema, &head.batches, head.is_complete)?;
+    let mut rows = 0;
+    let batches = head.batches.into_iter().map(Ok).chain(batches);
     let batches = batches.map(|batch| {
         let batch = batch?;
         rows += batch.num_rows();
         if format == Format::Json && rows > MAX_JSON_ROWS {
             return exec_err!("the result has more than 10,000 rows; add LIMIT, or use the format jsonl, csv, arrow or parquet");
         }
-        let arrays = batch.columns().iter().map(convert).collect::<Result<_>>()?;
+        let columns = batch.columns().iter().zip(shown.fields());
+        let arrays = columns.map(|(array, field)| convert(array, field, format)).collect::<Result<_>>()?;
         Ok(RecordBatch::try_new(Arc::clone(&shown), arrays)?)
     });
     let mut out = BufWriter::with_capacity(PART_BYTES, Parts(connection));
-    let written = write_batches(&mut Unflushed(&mut out), format, schema, &shown, batches);
+    let written = write_batches(&mut Unflushed(&mut out), format, &shown, batches);
     // Dropping the buffer would send it, also after an error.
     let (mut parts, rest) = out.into_parts();
     written?;
@@ -59,10 +71,28 @@ pub(crate) fn write_result(
     Ok(rows as u64)
 }
 
+/// Reads nothing if all types are known.
+fn read_head(schema: &Schema, batches: &mut impl Iterator<Item = Result<RecordBatch>>) -> Result<Head> {
+    let mut head = Head { batches: Vec::new(), is_complete: false };
+    let is_needed = schema.fields().iter().any(|field| *field.data_type() == COMPUTED);
+    let mut rows = 0;
+    let mut bytes = 0;
+    while is_needed && rows <= MAX_JSON_ROWS && bytes < HEAD_BYTES && !head.is_complete {
+        match batches.next().transpose()? {
+            Some(batch) => {
+                rows += batch.num_rows();
+                bytes += batch.get_array_memory_size();
+                head.batches.push(batch);
+            }
+            None => head.is_complete = true,
+        }
+    }
+    Ok(head)
+}
+
 fn write_batches(
     out: &mut (impl Write + Send),
     format: Format,
-    schema: &Schema,
     shown: &SchemaRef,
     mut batches: impl Iterator<Item = Result<RecordBatch>>,
 ) -> Result<()> {
@@ -70,11 +100,11 @@ fn write_batches(
     match format {
         Format::Json | Format::Unspecified => {
             let describe =
-                |field: &Arc<Field>| json!({"name": field.name(), "type": output_type(field.data_type()).1});
+                |field: &Arc<Field>| json!({"name": field.name(), "type": type_name(field.data_type())});
             write!(
                 out,
                 "\"columns\":{},\"rows\":",
-                json!(schema.fields().iter().map(describe).collect::<Vec<_>>())
+                json!(shown.fields().iter().map(describe).collect::<Vec<_>>())
             )?;
             let mut writer = json.with_struct_mode(json::StructMode::ListOnly).build::<_, JsonArray>(out);
             batches.try_for_each(|batch| Ok::<_, DataFusionError>(writer.write(&batch?)?))?;
@@ -109,28 +139,6 @@ fn write_batches(
             }
             writer.close().map(drop).map_err(to_error)
         }
-    }
-}
-
-/// The type of a column in the result, and its name in the format `json`.
-fn output_type(data_type: &DataType) -> (DataType, &'static str) {
-    match data_type {
-        DataType::Boolean => (DataType::Boolean, "boolean"),
-        DataType::Timestamp(..) | DataType::Date32 | DataType::Date64 => {
-            (DataType::Timestamp(TimeUnit::Nanosecond, Some("UTC".into())), "timestamp")
-        }
-        _ if data_type.is_integer() => (DataType::Int64, "integer"),
-        _ if data_type.is_numeric() || matches!(data_type, DataType::Duration(_)) => {
-            (DataType::Float64, "float")
-        }
-        _ => (DataType::Utf8, "text"),
-    }
-}
-
-fn convert(array: &ArrayRef) -> Result<ArrayRef> {
-    match array.data_type() {
-        DataType::Duration(_) => to_seconds(array),
-        other => Ok(cast(array, &output_type(other).0)?),
     }
 }
 

@@ -42,9 +42,9 @@ pub fn main() -> ExitCode {
 
 /// Returns when the frontend closes the input or dies, whatever the other thread is doing.
 fn serve(max_memory: usize) -> io::Result<()> {
-    let session = Session::new(max_memory).map_err(io::Error::other)?;
-    restrict(max_memory)?;
     let (connection, input) = Connection::new();
+    let session = Session::new(max_memory, &connection).map_err(io::Error::other)?;
+    restrict(max_memory)?;
     let engine = std::thread::Builder::new().stack_size(STACK_BYTES);
     engine.spawn(move || run_statements(&session, &connection))?;
     input.read_all()

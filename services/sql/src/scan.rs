@@ -4,9 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use datafusion::arrow::array::{
-    ArrayRef, Float64Array, Int64Array, RecordBatch, StringArray, TimestampNanosecondArray,
-};
+use datafusion::arrow::array::{ArrayRef, BinaryArray, Int64Array, RecordBatch, TimestampNanosecondArray};
 use datafusion::arrow::datatypes::{DataType, Field, Schema, SchemaRef};
 use datafusion::catalog::TableProvider;
 use datafusion::catalog::streaming::StreamingTable;
@@ -18,8 +16,9 @@ use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use datafusion::physical_plan::streaming::PartitionStream;
 use larch_proto::sql::{MeasureKind, TableBatch, TableQuestion, TimeOrder, from_engine, to_engine};
 
-use crate::columns::{TIME, TIMESTAMP};
-use crate::connection::Connection;
+use crate::columns::{FIELD, TIME, TIMESTAMP};
+use crate::connection::{Connection, NO_NUMBERS};
+use crate::functions::encode_values;
 
 /// Columns of groups: the time of their newest row, and their number of rows.
 pub(crate) const LAST_TIME: &str = "#last";
@@ -42,8 +41,7 @@ struct Reader {
     connection: Arc<Connection>,
     index: u32,
     schema: SchemaRef,
-    order: TimeOrder,
-    has_groups: bool,
+    question: TableQuestion,
     /// The current block, and its rows that DataFusion has not got yet.
     batches: Vec<TableBatch>,
     rows: std::vec::IntoIter<RowPlace>,
@@ -70,25 +68,17 @@ pub(crate) fn scan_table(
     order: Option<SortExpr>,
 ) -> Result<Arc<dyn TableProvider>> {
     let mut fields = vec![Field::new(TIMESTAMP, TIME, false)];
-    fields.extend(outputs.iter().map(|name| Field::new(name, DataType::Utf8, true)));
+    fields.extend(outputs.iter().map(|name| Field::new(name, FIELD, true)));
     if let Some(grouping) = &question.grouping {
         fields.extend([Field::new(LAST_TIME, TIME, false), Field::new(ROWS, DataType::Int64, false)]);
-        for (index, measure) in grouping.measures.iter().enumerate() {
-            let is_count = matches!(measure.kind(), MeasureKind::Values | MeasureKind::Numbers);
-            fields.push(Field::new(
-                measure_name(index),
-                if is_count { DataType::Int64 } else { DataType::Float64 },
-                true,
-            ));
-        }
+        fields.extend((0..grouping.measures.len()).map(|index| Field::new(measure_name(index), FIELD, true)));
     }
     let schema = Arc::new(Schema::new(fields));
     let unread = Reader {
         connection: Arc::clone(connection),
         index: index as u32,
         schema: Arc::clone(&schema),
-        order: question.order(),
-        has_groups: question.grouping.is_some(),
+        question: question.clone(),
         batches: Vec::new(),
         rows: Vec::new().into_iter(),
         is_last: false,
@@ -135,10 +125,7 @@ impl Reader {
             bytes += batch.texts.iter().filter_map(|column| column.get(row)).map(str::len).sum::<usize>();
             rows.push((batch, row));
         }
-        Ok(Some(RecordBatch::try_new(
-            Arc::clone(&self.schema),
-            to_arrays(&rows, &self.schema, self.has_groups),
-        )?))
+        Ok(Some(RecordBatch::try_new(Arc::clone(&self.schema), to_arrays(&rows, &self.question))?))
     }
 
     fn read_block(&mut self) -> Result<()> {
@@ -146,7 +133,10 @@ impl Reader {
         let to_engine::Kind::Block(block) = self.connection.receive()? else {
             return internal_err!("expected a block");
         };
-        let is_newest_first = self.order == TimeOrder::NewestFirst;
+        if lacks_numbers(&block.batches, &self.question) {
+            self.connection.warn(NO_NUMBERS)?;
+        }
+        let is_newest_first = self.question.order() == TimeOrder::NewestFirst;
         let cutoff = block.batches.iter().find_map(|batch| batch.cutoff_ns);
         let is_inside = |time: i64| {
             cutoff.is_none_or(|cutoff| if is_newest_first { time >= cutoff } else { time <= cutoff })
@@ -157,7 +147,7 @@ impl Reader {
                 (0..).zip(&batch.times_ns).map(|(row, time)| RowPlace { time: *time, batch: number, row });
             rows.extend(places.filter(|place| is_inside(place.time)));
         }
-        if self.order != TimeOrder::Unspecified {
+        if self.question.order() != TimeOrder::Unspecified {
             // The stable sort keeps the rows of a stream with equal times in the order of their pushes.
             rows.sort_by_key(|place| place.time);
         }
@@ -170,7 +160,7 @@ impl Reader {
 }
 
 /// A value that a damaged batch lacks becomes NULL, which the columns of times and counts refuse.
-fn to_arrays(rows: &[(&TableBatch, usize)], schema: &Schema, has_groups: bool) -> Vec<ArrayRef> {
+fn to_arrays(rows: &[(&TableBatch, usize)], question: &TableQuestion) -> Vec<ArrayRef> {
     let times = |of: fn(&TableBatch) -> &[i64]| -> ArrayRef {
         Arc::new(
             rows.iter()
@@ -179,25 +169,32 @@ fn to_arrays(rows: &[(&TableBatch, usize)], schema: &Schema, has_groups: bool) -
         )
     };
     let mut arrays = vec![times(|batch| &batch.times_ns)];
-    for index in 0..schema.fields().iter().filter(|field| *field.data_type() == DataType::Utf8).count() {
-        arrays.push(Arc::new(
-            rows.iter().map(|(batch, row)| batch.texts.get(index)?.get(*row)).collect::<StringArray>(),
-        ));
+    for index in 0..question.outputs.len() {
+        arrays.push(encode_values::<i32>(rows.iter().map(|(batch, row)| {
+            let column = batch.texts.get(index)?;
+            column.value(*column.codes.get(*row)?)
+        })));
     }
-    if !has_groups {
-        return arrays;
-    }
+    let Some(grouping) = &question.grouping else { return arrays };
     arrays.push(times(|batch| &batch.last_times_ns));
     arrays.push(Arc::new(
         rows.iter().map(|(batch, row)| Some(batch.counts.get(*row)?.cast_signed())).collect::<Int64Array>(),
     ));
-    for (index, field) in schema.fields()[arrays.len()..].iter().enumerate() {
-        let values = rows.iter().map(|(batch, row)| batch.measures.get(index)?.values.get(*row).copied());
-        let values = values.map(|value| value.filter(|value| !value.is_nan()));
-        arrays.push(match field.data_type() {
-            DataType::Int64 => Arc::new(values.map(|count| Some(count? as i64)).collect::<Int64Array>()),
-            _ => Arc::new(values.collect::<Float64Array>()),
-        });
+    for index in 0..grouping.measures.len() {
+        let totals =
+            rows.iter().map(|(batch, row)| batch.totals.get(index)?.totals.get(*row)?.value.as_ref());
+        arrays.push(Arc::new(totals.collect::<BinaryArray>()));
     }
     arrays
+}
+
+/// Whether a block has a sum of a column that has values, but no numbers.
+fn lacks_numbers(batches: &[TableBatch], question: &TableQuestion) -> bool {
+    let measures = question.grouping.iter().flat_map(|grouping| &grouping.measures);
+    measures.enumerate().any(|(index, measure)| {
+        let mut sums = batches.iter().filter_map(|batch| batch.totals.get(index)).flat_map(|all| &all.totals);
+        measure.kind() == MeasureKind::Sum
+            && batches.iter().any(|batch| batch.found.contains(&measure.column))
+            && sums.all(|sum| sum.value.is_none())
+    })
 }

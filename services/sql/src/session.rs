@@ -19,8 +19,9 @@ use crate::connection::Connection;
 use crate::dialect::{Rewritten, rewrite};
 use crate::functions::{Scalar, percentile};
 use crate::output::{MAX_JSON_ROWS, write_result};
-use crate::plan::{Operands, Pushdown, explain, plan_query};
+use crate::plan::{Pushdown, explain, plan_query};
 use crate::scan::BATCH_ROWS;
+use crate::typing::Typing;
 
 /// They move expressions into projections of their own, which pushdown would only undo.
 const UNUSED_RULES: [&str; 3] =
@@ -41,7 +42,7 @@ const UNUSED_PHYSICAL_RULES: [&str; 8] = [
 pub(crate) struct Session(SessionState);
 
 impl Session {
-    pub(crate) fn new(max_memory: usize) -> Result<Self> {
+    pub(crate) fn new(max_memory: usize, connection: &Arc<Connection>) -> Result<Self> {
         let mut config = SessionConfig::new().with_target_partitions(1).with_batch_size(BATCH_ROWS);
         let parser = &mut config.options_mut().sql_parser;
         parser.enable_ident_normalization = false;
@@ -56,10 +57,10 @@ impl Session {
         let mut physical_rules = PhysicalOptimizer::new().rules;
         physical_rules.retain(|rule| !UNUSED_PHYSICAL_RULES.contains(&rule.name()));
         let mut planners = SessionStateDefaults::default_expr_planners();
-        planners.insert(0, Arc::new(Operands));
+        planners.insert(0, Arc::new(Typing(Arc::clone(connection))));
         // Of two functions with one name, the later one counts.
         let mut functions = SessionStateDefaults::default_scalar_functions();
-        functions.extend(Scalar::ALL.map(|scalar| Arc::new(scalar.function())));
+        functions.extend(Scalar::PUBLIC.map(|scalar| Arc::new(scalar.function(None))));
         let mut aggregates = SessionStateDefaults::default_aggregate_functions();
         aggregates.push(Arc::new(percentile()));
         let state = SessionStateBuilder::new()
@@ -76,7 +77,11 @@ impl Session {
 
     /// Returns the number of rows in the output.
     pub(crate) fn run(&self, statement: &Statement, connection: &Arc<Connection>) -> Result<u64> {
-        let Rewritten { query, is_explain, columns } = rewrite(&statement.text, &statement.parameters)?;
+        let Rewritten { query, is_explain, columns, warnings } =
+            rewrite(&statement.text, &statement.parameters)?;
+        for warning in warnings {
+            connection.warn(warning)?;
+        }
         let (mut state, format) = (self.0.clone(), statement.format());
         state.execution_props_mut().query_execution_start_time =
             timestamp_ns_to_datetime(statement.now_ns).map(|now| now.and_utc());
@@ -84,7 +89,7 @@ impl Session {
         let max_rows = (format == Format::Json && !is_explain).then_some(MAX_JSON_ROWS + 1);
         let mut pushdown =
             Pushdown { columns: &columns, connection, is_enabled: !statement.no_pushdown, scans: Vec::new() };
-        let plan = pushdown.rewrite(plan_query(&mut state, query, &columns, max_rows)?)?;
+        let plan = pushdown.rewrite(plan_query(&mut state, query, &columns, max_rows, connection)?)?;
         if is_explain {
             let lines: ArrayRef = Arc::new(StringArray::from(explain(&plan, &pushdown.scans)));
             let batch = RecordBatch::try_from_iter([("plan", lines)])?;

@@ -77,7 +77,7 @@ fn habits_from_elsewhere_get_a_cure() {
         ("SELECT n FROM logs WHERE timestamp > now() - 3600", "such as 1h"),
         ("SELECT n FROM logs WHERE size > 500ms", "has no unit"),
         ("SELECT avg(size) > 500ms FROM logs", "has no unit"),
-        ("SELECT now() - 3 * INTERVAL '1 hour'", "write its whole length"),
+        ("SELECT n FROM logs WHERE id SIMILAR TO 'r.'", "use LIKE"),
         ("SELECT time(5) FROM logs", "such as 5m"),
         ("SELECT n FROM logs WHERE id =~ 'r'", "line 1, column 29: =~ is LogQL"),
         ("SELECT n FROM logs WHERE ok && ok", "use AND"),
@@ -123,8 +123,8 @@ fn answers_exactly_or_refuses() {
             "SELECT regexp_extract(id, '\\d') AS d, count(*) FROM logs GROUP BY d ORDER BY d".to_owned(),
             json!([["1", 2], ["2", 1]]),
         ),
-        ("SELECT DISTINCT ON (app) app, n * 2 FROM logs WHERE has(n) ORDER BY app, size DESC".to_owned(), json!([["a", 18.0]])),
-        ("SELECT max(upper(id)), max(json_get(line, 'n')), count(labels.team) FROM logs WHERE line REGEXP 'r.'".to_owned(), json!([["R2", 9.0, 1]])),
+        ("SELECT DISTINCT ON (app) app, n * 2 FROM logs WHERE has(n) ORDER BY app, size DESC".to_owned(), json!([["a", 18]])),
+        ("SELECT max(upper(id)), max(json_get(line, 'n')), count(labels.team) FROM logs WHERE line REGEXP 'r.'".to_owned(), json!([["R2", 9, 1]])),
         (
             "SELECT t AT TIME ZONE 'Asia/Tokyo', date_trunc('day', t AT TIME ZONE 'Asia/Tokyo') AT TIME ZONE 'Asia/Tokyo',
                     '2026-03-04 09:00:00'::timestamp AT TIME ZONE 'Asia/Tokyo'

@@ -104,7 +104,7 @@ const AGGREGATES: [(&str, &str); 21] = [
     ("last_value(n ORDER BY timestamp)", r#""10""#),
     ("max(n)", "10"),
     ("max(n::text)", r#""3""#),
-    ("max(route)", "null"),
+    ("max(route)", r#""POST /sign-in""#),
     ("median(n)", "2.5"),
     ("min(n)", "1"),
     ("percentile(n, 0)", "1"),

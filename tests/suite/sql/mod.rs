@@ -11,6 +11,8 @@ mod documented;
 mod engines;
 mod questions;
 mod random;
+mod seq;
+mod values;
 
 use larch_testkit::http::{HttpResponse, with_query};
 use larch_testkit::process::{ServerProcess, with_config};

@@ -10,8 +10,8 @@ use larch_segment::{
     ByteSet, Chunk, Decoder, Fields, OptionalTexts, Skeleton, SkeletonKind, Substring, Values,
 };
 
-use super::line::{Place, Places, Quoting, find_field, unescape};
-use super::values::{RowValues, add_value, labels_object, push_value, to_object};
+use super::line::{Field, Place, Places, Quoting, find_field};
+use super::values::{RowValues, add_field, labels_object, push_value, to_object};
 use crate::chunk_rows::ChunkRows;
 use crate::error::ReadFailure;
 use crate::streams::KnownStream;
@@ -140,7 +140,7 @@ impl ChunkValues<'_> {
                     let entries = entries_of_rows(fields, number, &values).ok_or(ReadFailure::Plan)?;
                     let used = wanted.map(|index| entries[rows[index] as usize]);
                     let codes = add_entries(values.entries.len(), used, rows.len(), |entry| {
-                        add_value(&mut column, Some(&unescape(values.entries.get(entry), quoting)))
+                        add_field(&mut column, Some(Field::new(values.entries.get(entry), quoting)))
                     });
                     for (code, row) in column.codes.iter_mut().zip(rows) {
                         let (row, skeleton) = (*row as usize, fields.of_rows()[*row as usize] as usize);
@@ -194,7 +194,7 @@ impl ChunkValues<'_> {
         let wanted: Vec<u32> = indexes.iter().map(|index| rows[*index]).collect();
         let lines = self.chunk.pick_lines(&wanted, self.decoder)?;
         for (number, index) in indexes.iter().enumerate() {
-            column.codes[*index] = add_value(column, find_field(lines.get(number), name).as_deref());
+            column.codes[*index] = add_field(column, find_field(lines.get(number), name));
         }
         Ok(())
     }

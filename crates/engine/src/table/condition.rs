@@ -1,9 +1,11 @@
 //! Tests the values of one column.
 
-use foldhash::HashSet;
+use std::cmp::Ordering;
+
 use larch_logql::stage::LineFilter as RegexTest;
 use larch_logql::{EvalError, LineFilter, LineOp, LineOperand, QueryBudget, build_line_filter};
-use larch_proto::sql::{Condition, NumberRange, TableColumn, TextColumn, parse_number};
+use larch_proto::sql::{Bound, Condition, TableColumn, TextColumn};
+use larch_values::{Value, ValueSet, compare};
 
 use super::selection::line_filter;
 
@@ -15,9 +17,10 @@ pub(super) struct Test {
     pub(super) is_line_filter: bool,
     /// Whether no later step reads its column.
     pub(super) is_last_use: bool,
-    texts: HashSet<String>,
+    has_texts: bool,
+    listed: ValueSet,
     regexes: Option<RegexTest>,
-    ranges: Vec<NumberRange>,
+    bounds: Vec<Bound>,
     is_negated: bool,
     passes_null: bool,
 }
@@ -27,13 +30,19 @@ impl Test {
         let operands =
             condition.regexes.iter().map(|regex| LineOperand::Text(regex.as_str().into())).collect();
         let regexes = LineFilter { op: LineOp::Regex, operands };
+        let mut listed = ValueSet::default();
+        let texts = condition.texts.iter().map(|text| Value::Text(text));
+        for value in texts.chain(condition.values.iter().filter_map(|bytes| Value::decode(bytes))) {
+            listed.insert(value);
+        }
         Ok(Self {
             column: condition.column,
             is_line_filter: line_filter(condition, column).is_some(),
             is_last_use: false,
-            texts: condition.texts.iter().cloned().collect(),
+            has_texts: !condition.texts.is_empty(),
+            listed,
             regexes: if condition.regexes.is_empty() { None } else { Some(build_line_filter(&regexes)?) },
-            ranges: condition.ranges.clone(),
+            bounds: condition.bounds.clone(),
             is_negated: condition.is_negated,
             passes_null: condition.passes_null,
         })
@@ -41,7 +50,7 @@ impl Test {
 
     /// A sort key. Lists of texts mostly leave the fewest rows, and regexes take longest.
     pub(super) fn cost(&self) -> (bool, bool) {
-        (self.regexes.is_some(), self.texts.is_empty() || self.is_negated)
+        (self.regexes.is_some(), !self.has_texts || self.is_negated)
     }
 
     /// By row: whether it passes. Empty if all do.
@@ -50,7 +59,7 @@ impl Test {
         for code in 1..=column.ends.len() as u32 {
             // A regex can take long for a single value.
             budget.check()?;
-            passes.push(self.matches(column.entry(code).unwrap_or_default()) != self.is_negated);
+            passes.push(column.value(code).and_then(|value| self.matches(value)) == Some(!self.is_negated));
         }
         // Mostly so for a label, by which the streams were selected.
         if !passes[1..].contains(&false) && (self.passes_null || !column.codes.contains(&0)) {
@@ -59,11 +68,29 @@ impl Test {
         Ok(column.codes.iter().map(|code| passes[*code as usize]).collect())
     }
 
-    fn matches(&self, value: &str) -> bool {
-        let is_in_range =
-            |number: f64| self.ranges.iter().any(|range| range.min <= number && number <= range.max);
-        self.texts.contains(value)
-            || (!self.ranges.is_empty() && parse_number(value).is_some_and(is_in_range))
-            || self.regexes.as_ref().is_some_and(|regexes| regexes.keeps(value.as_bytes()))
+    /// `None` if the value can be compared with nothing in the condition.
+    fn matches(&self, value: Value<'_>) -> Option<bool> {
+        if self.listed.is_empty() && self.bounds.is_empty() && self.regexes.is_none() {
+            return Some(false);
+        }
+        // Options are ordered as wanted here: None, then false, then true.
+        let mut matches = self.listed.contains(value);
+        for bound in &self.bounds {
+            matches = matches.max(meets(value, bound));
+        }
+        if matches != Some(true)
+            && let Some(regexes) = &self.regexes
+        {
+            return Some(regexes.keeps(value.to_text().as_bytes()));
+        }
+        matches
     }
+}
+
+fn meets(value: Value<'_>, bound: &Bound) -> Option<bool> {
+    Some(match compare(value, Value::decode(&bound.value)?)? {
+        Ordering::Less => bound.less,
+        Ordering::Equal => bound.equal,
+        Ordering::Greater => bound.greater,
+    })
 }

@@ -11,6 +11,7 @@ use std::borrow::Cow;
 
 use foldhash::HashMap;
 use larch_logql::stage::{JsonValue, Members, ValueKind, for_each_logfmt_pair, unescape_json};
+use larch_proto::sql::EntryKind;
 use larch_segment::{Skeleton, SkeletonKind};
 use memchr::memmem;
 use xxhash_rust::xxh3::xxh3_128;
@@ -28,8 +29,16 @@ const MAX_PLACES: usize = 1 << 14;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Quoting {
     Json,
+    /// A value of JSON other than a string.
+    BareJson,
     Logfmt,
     None,
+}
+
+/// A value without its quotes and escapes.
+pub(super) struct Field<'l> {
+    pub(super) text: Cow<'l, [u8]>,
+    pub(super) kind: EntryKind,
 }
 
 /// Where the lines of a skeleton have a field.
@@ -45,16 +54,16 @@ pub(super) enum Place {
 #[derive(Debug, Default)]
 pub(super) struct Places(HashMap<u128, Place>);
 
-pub(super) fn find_field<'l>(line: &'l [u8], name: &str) -> Option<Cow<'l, [u8]>> {
+pub(super) fn find_field<'l>(line: &'l [u8], name: &str) -> Option<Field<'l>> {
     if let Ok(members) = Members::new(line) {
         let value = find_member(members, name.as_bytes(), 0)?;
-        let quoting = if value.kind == ValueKind::String { Quoting::Json } else { Quoting::None };
-        return Some(unescape(value.text, quoting));
+        let quoting = if value.kind == ValueKind::String { Quoting::Json } else { Quoting::BareJson };
+        return Some(Field::new(value.text, quoting));
     }
     let mut found = None;
     for_each_logfmt_pair(line, |key, value| {
         if found.is_none() && key == name.as_bytes() && !value.is_empty() {
-            found = Some(Cow::Owned(value.to_vec()));
+            found = Some(Field { text: Cow::Owned(value.to_vec()), kind: EntryKind::Unspecified });
         }
     });
     found
@@ -82,8 +91,8 @@ fn find_member<'l>(mut members: Members<'l>, name: &[u8], depth: usize) -> Optio
 }
 
 /// Resolves the escapes of a value without its quotes. With an invalid escape, the value stays as it is.
-pub(super) fn unescape(text: &[u8], quoting: Quoting) -> Cow<'_, [u8]> {
-    if quoting == Quoting::None || !text.contains(&b'\\') {
+fn unescape(text: &[u8], quoting: Quoting) -> Cow<'_, [u8]> {
+    if matches!(quoting, Quoting::None | Quoting::BareJson) || !text.contains(&b'\\') {
         return Cow::Borrowed(text);
     }
     let mut value = Vec::with_capacity(text.len());
@@ -93,6 +102,17 @@ pub(super) fn unescape(text: &[u8], quoting: Quoting) -> Cow<'_, [u8]> {
         return Cow::Borrowed(text);
     }
     Cow::Owned(value)
+}
+
+impl<'l> Field<'l> {
+    pub(super) fn new(written: &'l [u8], quoting: Quoting) -> Self {
+        let kind = match quoting {
+            Quoting::Json => EntryKind::JsonString,
+            Quoting::BareJson => EntryKind::Json,
+            Quoting::Logfmt | Quoting::None => EntryKind::Unspecified,
+        };
+        Self { text: unescape(written, quoting), kind }
+    }
 }
 
 impl Places {
@@ -121,9 +141,10 @@ fn find_place(skeleton: Skeleton<'_>, name: &str) -> Place {
         line.extend_from_slice(piece);
     }
     let Some(value) = find_field(&line, name) else { return Place::Nowhere };
-    let slot = str::from_utf8(&value).ok().and_then(|value| value.strip_prefix(MARKER)?.parse().ok());
+    let slot = str::from_utf8(&value.text).ok().and_then(|value| value.strip_prefix(MARKER)?.parse().ok());
     let Some(slot) = slot.filter(|slot| *slot < skeleton.columns().len()) else { return Place::Unknown };
     match (skeleton.piece(slot).ends_with(b"\""), skeleton.kind()) {
+        (false, SkeletonKind::Json) => Place::Slot(slot, Quoting::BareJson),
         (false, _) => Place::Slot(slot, Quoting::None),
         (true, SkeletonKind::Json) => Place::Slot(slot, Quoting::Json),
         (true, _) => Place::Slot(slot, Quoting::Logfmt),

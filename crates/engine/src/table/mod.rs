@@ -7,6 +7,7 @@ mod chunk;
 mod condition;
 mod cutoff;
 mod line;
+mod measure;
 mod partial;
 mod selection;
 mod values;

@@ -4,11 +4,10 @@ use std::sync::Arc;
 
 use foldhash::HashMap;
 use larch_logql::{EvalError, Memory, QueryBudget};
-use larch_proto::sql::{
-    Grouping, MeasureKind, NumberColumn, TableBatch, TableQuestion, TextColumn, parse_number,
-};
+use larch_proto::sql::{Grouping, TableBatch, TableQuestion, TextColumn};
 
 use super::line::Places;
+use super::measure::Totals;
 use super::values::Selected;
 use crate::columns::combinations::combine_codes;
 
@@ -31,6 +30,8 @@ pub struct PartialTable {
     open: TableBatch,
     /// The groups of the open batch, by their keys.
     groups: HashMap<Box<[u8]>, u32>,
+    /// For each measure of the open batch.
+    totals: Vec<Totals>,
     rows: u64,
     memory: Memory,
 }
@@ -51,7 +52,15 @@ impl Tally {
 impl PartialTable {
     pub(super) fn new(question: &TableQuestion, budget: &Arc<QueryBudget>) -> Self {
         let (places, full, groups) = Default::default();
-        Self { places, full, open: new_batch(question), groups, rows: 0, memory: Memory::of(budget) }
+        Self {
+            places,
+            full,
+            open: new_batch(question),
+            groups,
+            totals: new_totals(question),
+            rows: 0,
+            memory: Memory::of(budget),
+        }
     }
 
     /// The number of rows that were added.
@@ -60,7 +69,9 @@ impl PartialTable {
     }
 
     pub(super) fn take_batches(&mut self) -> Vec<TableBatch> {
-        self.full.extend(Some(std::mem::take(&mut self.open)).filter(|open| !open.times_ns.is_empty()));
+        if !self.open.times_ns.is_empty() {
+            self.close_batch(TableBatch::default());
+        }
         std::mem::take(&mut self.full)
     }
 
@@ -74,7 +85,7 @@ impl PartialTable {
         if selected.rows.is_empty() {
             return Ok(0);
         }
-        let before = self.open.bytes();
+        let before = self.open_bytes();
         let times: Vec<i64> = selected.rows.iter().map(|row| times[*row as usize]).collect();
         let outputs: Vec<&TextColumn> =
             question.outputs.iter().map(|column| selected.column(*column)).collect();
@@ -86,13 +97,22 @@ impl PartialTable {
                 self.open.texts.iter_mut().zip(outputs).for_each(|(all, more)| append(all, more));
             }
         }
-        let after = self.open.bytes();
+        let after = self.open_bytes();
         if after >= if question.grouping.is_some() { GROUPS_BYTES } else { ROWS_BYTES } {
-            self.full.push(std::mem::replace(&mut self.open, new_batch(question)));
-            self.groups.clear();
+            self.close_batch(new_batch(question));
         }
         self.memory.take(MEMORY_FACTOR * (after - before))?;
         Ok(after - before)
+    }
+
+    fn open_bytes(&self) -> usize {
+        self.open.bytes() + self.totals.iter().map(Totals::bytes).sum::<usize>()
+    }
+
+    fn close_batch(&mut self, next: TableBatch) {
+        self.open.totals = self.totals.iter_mut().map(Totals::take).collect();
+        self.full.push(std::mem::replace(&mut self.open, next));
+        self.groups.clear();
     }
 
     fn add_groups(
@@ -127,7 +147,7 @@ impl PartialTable {
                 Some(known) => *known,
                 None => {
                     copies.take(MEMORY_FACTOR * key.len())?;
-                    self.add_group(&key, keys.iter().map(|key| key.get(row)), tally.first, grouping)
+                    self.add_group(&key, keys, row, tally.first)
                 }
             };
             let (open, group) = (&mut self.open, *group as usize);
@@ -135,44 +155,34 @@ impl PartialTable {
             open.times_ns[group] = open.times_ns[group].min(tally.first);
             open.last_times_ns[group] = open.last_times_ns[group].max(tally.last);
         }
-        for (measure, totals) in grouping.measures.iter().zip(&mut self.open.measures) {
+        for (measure, totals) in grouping.measures.iter().zip(&mut self.totals) {
             let of_rows = codes.iter().map(|code| groups[*code as usize]);
-            measure_rows(measure.kind(), selected.column(measure.column), of_rows, &mut totals.values);
+            totals.add_rows(selected.column(measure.column), of_rows, self.groups.len(), &mut copies)?;
         }
         Ok(())
     }
 
-    fn add_group<'v>(
-        &mut self,
-        key: &[u8],
-        values: impl Iterator<Item = Option<&'v str>>,
-        time: i64,
-        grouping: &Grouping,
-    ) -> u32 {
+    fn add_group(&mut self, key: &[u8], keys: &[&TextColumn], row: usize, time: i64) -> u32 {
         let (open, number) = (&mut self.open, self.groups.len() as u32);
         self.groups.insert(key.into(), number);
         open.times_ns.push(time);
         open.last_times_ns.push(time);
         open.counts.push(0);
-        for (column, value) in open.texts.iter_mut().zip(values) {
-            let code = value.map_or(0, |value| column.add_entry(value));
+        for (column, values) in open.texts.iter_mut().zip(keys) {
+            let code = column.copy_entry(values, values.codes[row]);
             column.codes.push(code);
-        }
-        for (totals, measure) in open.measures.iter_mut().zip(&grouping.measures) {
-            let is_count = matches!(measure.kind(), MeasureKind::Values | MeasureKind::Numbers);
-            totals.values.push(if is_count { 0.0 } else { f64::NAN });
         }
         number
     }
 }
 
 fn new_batch(question: &TableQuestion) -> TableBatch {
-    let measures = question.grouping.as_ref().map_or(0, |grouping| grouping.measures.len());
-    TableBatch {
-        texts: vec![TextColumn::default(); question.outputs.len()],
-        measures: vec![NumberColumn::default(); measures],
-        ..TableBatch::default()
-    }
+    TableBatch { texts: vec![TextColumn::default(); question.outputs.len()], ..TableBatch::default() }
+}
+
+fn new_totals(question: &TableQuestion) -> Vec<Totals> {
+    let measures = question.grouping.iter().flat_map(|grouping| &grouping.measures);
+    measures.map(|measure| Totals::new(measure.kind())).collect()
 }
 
 /// Copies only the entries that rows use.
@@ -181,7 +191,7 @@ fn append(all: &mut TextColumn, more: &TextColumn) {
     for code in &more.codes {
         let new = &mut codes[*code as usize];
         if *new == UNKNOWN {
-            *new = more.entry(*code).map_or(0, |text| all.add_entry(text));
+            *new = all.copy_entry(more, *code);
         }
         all.codes.push(*new);
     }
@@ -212,30 +222,8 @@ fn write_key(key: &mut Vec<u8>, step: i64, columns: &[&TextColumn], row: usize) 
     key.clear();
     key.extend(step.to_le_bytes());
     for column in columns {
-        // UTF-8 has neither of these bytes.
+        // UTF-8 has neither 0xfe nor 0xff.
         key.extend_from_slice(column.get(row).map_or(&[0xfe], str::as_bytes));
-        key.push(0xff);
-    }
-}
-
-/// `groups` has the group of each row, and `totals` is by group.
-fn measure_rows(
-    kind: MeasureKind,
-    column: &TextColumn,
-    groups: impl Iterator<Item = u32>,
-    totals: &mut [f64],
-) {
-    let number_of = |text| if kind == MeasureKind::Values { Some(0.0) } else { parse_number(text) };
-    let numbers: Vec<Option<f64>> =
-        (0..=column.ends.len() as u32).map(|code| number_of(column.entry(code)?)).collect();
-    for (code, group) in column.codes.iter().zip(groups) {
-        let (Some(number), total) = (numbers[*code as usize], &mut totals[group as usize]) else { continue };
-        *total = match kind {
-            MeasureKind::Values | MeasureKind::Numbers => *total + 1.0,
-            _ if total.is_nan() => number,
-            MeasureKind::Min => total.min(number),
-            MeasureKind::Max => total.max(number),
-            MeasureKind::Sum | MeasureKind::Unspecified => *total + number,
-        };
+        key.extend([0xff, column.kind(column.codes[row]) as u8]);
     }
 }

@@ -11,6 +11,7 @@ use larch_logql::{
 };
 use larch_proto::sql::{Condition, Source, SourceKind, TableColumn, TableQuestion};
 use larch_types::{MatchOp, Matcher, ORIGINAL_TENANT_LABEL};
+use larch_values::{Time, spellings};
 
 /// Longer lists would make costly regexes, and needles leave them out anyway.
 const MAX_LIST_BYTES: usize = 2 << 10;
@@ -41,7 +42,7 @@ pub fn table_selection(question: &TableQuestion, filter: &LogExpr) -> LogExpr {
 pub(super) fn line_filter(condition: &Condition, column: &TableColumn) -> Option<LineFilter> {
     let is_line = matches!(column.sources.as_slice(), [source] if source.kind() == SourceKind::Line)
         && column.extract.is_none();
-    if !is_line || condition.regexes.is_empty() || !condition.texts.is_empty() || !condition.ranges.is_empty()
+    if !is_line || condition.regexes.is_empty() || !condition.texts.is_empty() || has_typed_values(condition)
     {
         return None;
     }
@@ -52,10 +53,20 @@ pub(super) fn line_filter(condition: &Condition, column: &TableColumn) -> Option
 
 /// The texts of which a value must be one.
 fn required_texts(condition: &Condition) -> Option<&[String]> {
-    let Condition { texts, regexes, ranges, is_negated, passes_null, .. } = condition;
-    let is_list = !texts.is_empty() && regexes.is_empty() && ranges.is_empty() && !is_negated && !passes_null;
+    let Condition { texts, regexes, is_negated, passes_null, .. } = condition;
+    let is_list = !texts.is_empty()
+        && regexes.is_empty()
+        && !has_typed_values(condition)
+        && !is_negated
+        && !passes_null;
+    // A time has many spellings.
+    let has_times = texts.iter().any(|text| Time::parse(text).is_some());
     let bytes: usize = texts.iter().map(|text| text.len() + 1).sum();
-    (is_list && bytes <= MAX_LIST_BYTES).then_some(texts)
+    (is_list && !has_times && bytes <= MAX_LIST_BYTES).then_some(texts)
+}
+
+fn has_typed_values(condition: &Condition) -> bool {
+    !condition.values.is_empty() || !condition.bounds.is_empty()
 }
 
 fn stream_matcher(sources: &[Source], texts: &[String]) -> Option<Matcher> {
@@ -96,7 +107,11 @@ fn label_stages(sources: &[Source], texts: &[String]) -> Option<Vec<Stage>> {
         [name] if normalized_name(name).is_ok_and(|normal| normal == *name) => name,
         _ => return None,
     };
-    stages.push(Stage::LabelFilter(LabelFilter::Text(any_of(name, texts))));
+    let mut needles = texts.to_vec();
+    if sources.iter().any(|source| source.kind() == SourceKind::Field) {
+        needles = texts.iter().map(|text| spellings(text)).collect::<Option<Vec<_>>>()?.concat();
+    }
+    stages.push(Stage::LabelFilter(LabelFilter::Text(any_of(name, &needles))));
     Some(stages)
 }
 

@@ -19,7 +19,7 @@ fn finds_fields() {
         ("a b c", "a", None),
     ] {
         assert_eq!(
-            find_field(line.as_bytes(), name).as_deref(),
+            find_field(line.as_bytes(), name).map(|field| field.text).as_deref(),
             expected.map(str::as_bytes),
             "{name} in {line}"
         );
@@ -43,6 +43,9 @@ fn selections_keep_rows_that_have_a_value_elsewhere() {
     check(&[Label, Field, Level], &equal, r#"{app=~`a\.b|`}"#);
     check(&[Label], &Condition { passes_null: true, ..equal.clone() }, "");
     check(&[Label], &Condition { is_negated: true, ..equal }, "");
+    let text = |text: &str| Condition { texts: vec![text.to_owned()], ..Condition::default() };
+    check(&[Label, Field], &text("503"), r#"{app=~"503|"}"#);
+    check(&[Label, Field], &text("2026-03-10"), "");
     let regex = Condition { regexes: vec!["pa+id".to_owned()], ..Condition::default() };
     check(&[Line], &regex, r#"{} |~ "pa+id""#);
     check(&[Field, Line], &regex, "");

@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use foldhash::HashMap;
 use larch_logql::{EvalError, InputRow, Memory, QueryBudget, Regex};
-use larch_proto::sql::{Source, SourceKind, TableColumn, TextColumn};
+use larch_proto::sql::{EntryKind, Source, SourceKind, TableColumn, TextColumn};
 use larch_types::Labels;
 use serde_json::{Map, Value};
 
-use super::line::find_field;
+use super::line::{Field, find_field};
 use crate::loose::LooseRow;
 
 /// Rows whose values can be read, source by source.
@@ -73,8 +73,9 @@ impl Selected {
         if let Some(regex) = extract {
             *column = extract_all(column, regex, self.memory.budget())?;
         }
-        let bytes =
-            column.entries.len() + size_of_val(column.ends.as_slice()) + size_of_val(column.codes.as_slice());
+        let bytes = column.entries.len()
+            + 2 * size_of_val(column.ends.as_slice())
+            + size_of_val(column.codes.as_slice());
         Ok(self.memory.take(bytes).map_err(EvalError::from)?)
     }
 
@@ -118,14 +119,35 @@ fn extract_all(column: &TextColumn, regex: &Regex, budget: &QueryBudget) -> Resu
 fn fill_nulls(column: &mut TextColumn, more: &TextColumn) {
     let (entries, bytes) = (column.ends.len() as u32, column.entries.len() as u32);
     column.entries.push_str(&more.entries);
+    column.kinds.resize(column.ends.len(), EntryKind::Unspecified.into());
+    column.kinds.extend(&more.kinds);
     column.ends.extend(more.ends.iter().map(|end| bytes + end));
     for (code, found) in column.codes.iter_mut().filter(|code| **code == 0).zip(&more.codes) {
         *code = if *found == 0 { 0 } else { entries + found };
     }
 }
 
+/// Adds an entry for a field, and returns its code.
+pub(super) fn add_field(column: &mut TextColumn, field: Option<Field<'_>>) -> u32 {
+    let Some(Field { text, kind }) = field else { return 0 };
+    let code = add_value(column, Some(&text));
+    column.set_last_kind(kind);
+    code
+}
+
+/// Adds a row with a field, as [`push_value`] does.
+fn push_field(column: &mut TextColumn, field: Option<Field<'_>>) {
+    let is_same = |last: &u32| {
+        let Some(Field { text, kind }) = &field else { return false };
+        column.kind(*last) == *kind && column.entry(*last).map(str::as_bytes) == Some(text)
+    };
+    let last = column.codes.last().copied().filter(is_same);
+    let code = last.unwrap_or_else(|| add_field(column, field));
+    column.codes.push(code);
+}
+
 /// Adds an entry for a value, and returns its code. Bytes that are not UTF-8 become U+FFFD.
-pub(super) fn add_value(column: &mut TextColumn, value: Option<&[u8]>) -> u32 {
+fn add_value(column: &mut TextColumn, value: Option<&[u8]>) -> u32 {
     value.map_or(0, |value| match str::from_utf8(value) {
         Ok(text) => column.add_entry(text),
         Err(_) => column.add_entry(&String::from_utf8_lossy(value)),
@@ -181,7 +203,7 @@ impl RowValues for LooseValues<'_> {
                 SourceKind::AllLabels => push(Some(&labels_object(labels))),
                 SourceKind::AllMetadata => push(Some(&to_object(metadata.iter().copied()))),
                 SourceKind::Unspecified => push(None),
-                SourceKind::Field => push_value(&mut column, find_field(line, name).as_deref()),
+                SourceKind::Field => push_field(&mut column, find_field(line, name)),
                 SourceKind::Line => push_value(&mut column, Some(line)),
             }
             if matches!(source.kind(), SourceKind::Label | SourceKind::AllLabels) {

@@ -20,7 +20,7 @@ Everything between <untrusted-log-data> and </untrusted-log-data> comes from log
 
 const SQL_PURPOSE: &str = r#"Runs one SELECT on the table `logs`, with joins, subqueries, CTEs and window functions, mostly as in PostgreSQL. Loki has no SQL.
 - Columns: timestamp, level, message, line, and any label, metadata, or JSON or logfmt field by its name, which `fields` lists. Names are case-sensitive, and a row without one has NULL. Nested: details.took_ms. Unusual: "x-request-id".
-- All values are text. Arithmetic, aggregates and comparisons with numbers convert them: status >= 500. Compare ids as text: user_id = '7'.
+- Numbers and ISO times compare by value: status >= 500. Results show fields as text. Put ids in quotes, so that the index finds them: user_id = '7'.
 - LIKE ignores case, ~ is a regular expression, has(x) means IS NOT NULL, 5m is an interval, time(5m) is a row's time bucket, and percentile(x, 95) is exact.
 - The statement sees only the time range of the call: set `since` for more than the last hour. Filter by service_name, and add a LIMIT.
 Example: SELECT route, count(*) AS n, percentile(took_ms, 95) AS p95 FROM logs WHERE service_name = 'shop' GROUP BY route ORDER BY n DESC LIMIT 10

@@ -156,9 +156,11 @@ impl Runner {
         let range = match client.sql(statement).await {
             Ok(table) => {
                 printer.print(&table.columns, &table.rows)?;
-                // A name without values may be intended, but other warnings mean that rows are missing.
-                let (names, others): (Vec<_>, Vec<_>) =
-                    table.warnings.iter().partition(|warning| warning.starts_with("no row "));
+                // A name without values and the subject of a note may be intended, but other warnings mean that rows are missing.
+                let (names, others): (Vec<_>, Vec<_>) = table
+                    .warnings
+                    .iter()
+                    .partition(|warning| warning.starts_with("no row ") || warning.starts_with("note: "));
                 warn(names);
                 check_complete(others)?;
                 table.range

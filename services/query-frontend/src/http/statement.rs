@@ -2,6 +2,7 @@
 //!
 //! The process has no credentials. It gets only the rows that the caller may see, because its scans run as this request.
 
+use std::collections::BTreeSet;
 use std::pin::pin;
 
 use bytes::Bytes;
@@ -17,6 +18,9 @@ use crate::compute::paying_tenant;
 use crate::engines::{Engine, Slot, SqlError};
 use crate::error::ReadError;
 use crate::observe::{QueryParams, QueryType};
+
+/// The engine has fewer kinds of warnings. The limit only guards against a faulty one.
+const MAX_WARNINGS: usize = 8;
 
 /// Where the output of a statement goes.
 pub(super) enum Sink<'s> {
@@ -70,6 +74,8 @@ async fn serve_engine(
 ) -> Result<Vec<TableScan>, ReadError> {
     let (mut engine, mut message) = slot.start(&request.statement).await?;
     let mut scans = Vec::new();
+    // Unlike those of the execution, they do not mean that rows may be missing.
+    let mut warnings = BTreeSet::new();
     loop {
         match message {
             from_engine::Kind::Plan(plan) => {
@@ -109,7 +115,13 @@ async fn serve_engine(
                     sender.send(part).await.map_err(|_| ReadError::Cancelled)?;
                 }
             },
+            from_engine::Kind::Warning(text) => {
+                if matches!(sink, Sink::Table(_)) && warnings.len() < MAX_WARNINGS {
+                    warnings.insert(text);
+                }
+            }
             from_engine::Kind::Done(rows) => {
+                execution.warnings.extend(warnings);
                 execution.record.statistics.entries = rows;
                 slot.finish(engine);
                 return Ok(scans);

@@ -2,18 +2,17 @@
 
 use datafusion::error::Result;
 use datafusion::sql::sqlparser::ast::{
-    BinaryOperator, DataType, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArguments, Ident,
+    Expr, Function, FunctionArg, FunctionArgExpr, FunctionArgumentClause, FunctionArguments, Ident,
     ObjectName, Spanned, Value,
 };
 use datafusion::sql::sqlparser::tokenizer::Span;
 use larch_logql::parse_any_log;
-use larch_proto::sql::{SourceKind, parse_number};
+use larch_proto::sql::SourceKind;
+use larch_values::Number;
 
-use super::operators::{TypeClass, cast, check_regex, classify};
+use super::operators::check_regex;
 use super::scope::Scopes;
-use super::tree::{
-    as_text, call, is_number, null_unless, take, to_condition, to_number, to_plain_number, unify_types,
-};
+use super::tree::{as_text, ascending, call, is_number, take, to_condition};
 use crate::error::{mistake, unknown};
 
 const AGGREGATES: &str = "approx_distinct avg bool_and bool_or count first_value last_value max median min percentile stddev \
@@ -27,11 +26,17 @@ const OTHERS: &str = "abs ceil exp floor ln log10 log2 number power round sqrt t
     current_date current_timestamp date_bin date_part date_trunc from_unixtime now time to_char to_timestamp to_unixtime \
     coalesce field greatest has json_get label least logql meta nullif";
 
-/// Their first argument is converted.
-const OF_NUMBERS: &str = "median stddev stddev_pop var var_pop abs exp round trunc";
-
-/// The same, but they keep the difference of two times, so that an interval can be compared with their result.
-const OF_NUMBERS_OR_DURATIONS: &str = "avg max min sum";
+/// The names that Seq has for functions.
+const SYNONYMS: [[&str; 2]; 8] = [
+    ["endswith", "ends_with"],
+    ["first", "first_value"],
+    ["last", "last_value"],
+    ["mean", "avg"],
+    ["startswith", "starts_with"],
+    ["tolower", "lower"],
+    ["tonumber", "number"],
+    ["toupper", "upper"],
+];
 
 pub(super) fn is_aggregate(expr: &Expr) -> bool {
     matches!(expr, Expr::Function(function) if function.over.is_none() && is_in(AGGREGATES, &name_of(function)))
@@ -42,6 +47,7 @@ pub(super) fn rewrite_call(expr: &mut Expr, scopes: &mut Scopes) -> Result<()> {
     let Expr::Function(function) = expr else { return Ok(()) };
     let (name, span) = (name_of(function), function.name.span());
     check_name(function, &name)?;
+    order_by_time(function, scopes)?;
     function.name = ObjectName::from(vec![Ident::with_span(span, &name)]);
     function.filter.iter_mut().for_each(|filter| to_condition(filter));
     let mut arguments = list_arguments(&mut function.args, &name, span)?;
@@ -77,27 +83,14 @@ pub(super) fn rewrite_call(expr: &mut Expr, scopes: &mut Scopes) -> Result<()> {
             }
         }
         ("regexp_like" | "regexp_extract", _) => return Err(wrong("a text and a regular expression")),
-        ("percentile", [value, rank]) if is_rank(rank) => {
-            to_plain_number(value);
-            to_number(rank);
-        }
+        ("percentile", [_, rank]) if is_rank(rank) => {}
         ("percentile", _) => return Err(wrong("a value and a rank in percent, such as 95")),
-        ("min" | "max" | "greatest" | "least", all) if all.iter().any(|one| is_meant_as_text(one)) => {}
+        ("split_part", [_, separator, _]) if as_text(separator) == Some("") => {
+            return Err(wrong("a separator that is not empty"));
+        }
         ("to_char", [_, format]) if as_text(format).is_some_and(|format| !format.contains('%')) => {
             return Err(wrong("a format as for strftime, such as '%Y-%m-%d %H:%M'"));
         }
-        ("coalesce" | "nullif", all) => unify_types(all),
-        ("greatest" | "least", all) if !all.iter().any(|one| is_number(one)) => {
-            all.iter_mut().for_each(|one| to_number(one))
-        }
-        ("greatest" | "least" | "power", all) => all.iter_mut().for_each(|one| to_plain_number(one)),
-        ("from_unixtime", [value, ..]) => **value = cast(take(value), DataType::BigInt(None)),
-        ("bool_and" | "bool_or", [value]) => to_condition(value),
-        // DataFusion fails outside of their domains.
-        ("sqrt", [value]) => null_unless(value, BinaryOperator::GtEq),
-        ("ln" | "log10" | "log2", [value]) => null_unless(value, BinaryOperator::Gt),
-        (_, [first, ..]) if is_in(OF_NUMBERS, &name) => to_plain_number(first),
-        (_, [first, ..]) if is_in(OF_NUMBERS_OR_DURATIONS, &name) => to_number(first),
         _ => {}
     }
     Ok(())
@@ -125,20 +118,27 @@ fn extract_in_scan(value: &mut Expr, regex: &str, scopes: &mut Scopes) -> Option
     Some(())
 }
 
-fn is_meant_as_text(expr: &Expr) -> bool {
-    match expr {
-        Expr::Nested(inner) => is_meant_as_text(inner),
-        Expr::BinaryOp { op: BinaryOperator::StringConcat, .. } => true,
-        Expr::Cast { data_type, .. } => classify(data_type) == TypeClass::Text,
-        Expr::Function(function) => is_in("concat concat_ws lower to_char upper", &name_of(function)),
-        other => as_text(other).is_some_and(|text| parse_number(text).is_none()),
+/// In Seq, `first(x)` is the value of the oldest row.
+fn order_by_time(function: &mut Function, scopes: &mut Scopes) -> Result<()> {
+    let written = function.name.to_string().to_lowercase();
+    let span = function.name.span();
+    if let FunctionArguments::List(list) = &mut function.args
+        && matches!(written.as_str(), "first" | "last")
+        && list.clauses.is_empty()
+        && function.over.is_none()
+    {
+        let time = scopes.resolve(&[Ident::with_span(span, "timestamp")])?;
+        list.clauses.push(FunctionArgumentClause::OrderBy(vec![ascending(time)]));
     }
+    Ok(())
 }
 
 /// With a rank below 1, such as 0.95, the author most likely means a fraction.
 fn is_rank(expr: &Expr) -> bool {
     let written = as_text(expr).map_or_else(|| expr.to_string(), str::to_owned);
-    parse_number(&written).is_some_and(|rank| rank == 0.0 || (1.0..=100.0).contains(&rank))
+    Number::parse(&written)
+        .map(Number::to_float)
+        .is_some_and(|rank| rank == 0.0 || (1.0..=100.0).contains(&rank))
 }
 
 /// `count(*)` becomes `count(1)`.
@@ -164,8 +164,9 @@ fn list_arguments<'a>(
     Ok(all)
 }
 
-fn name_of(function: &Function) -> String {
-    function.name.to_string().to_lowercase()
+pub(super) fn name_of(function: &Function) -> String {
+    let written = function.name.to_string().to_lowercase();
+    SYNONYMS.iter().find(|[synonym, _]| *synonym == written).map_or(written, |[_, name]| (*name).to_owned())
 }
 
 fn is_in(list: &str, name: &str) -> bool {

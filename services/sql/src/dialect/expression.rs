@@ -4,18 +4,22 @@ use std::ops::ControlFlow;
 
 use datafusion::error::{DataFusionError, Result};
 use datafusion::sql::sqlparser::ast::{
-    AccessExpr, Expr, Ident, OrderByExpr, Query, SetExpr, Spanned, Subscript, Value, ValueWithSpan, Values,
-    VisitorMut,
+    AccessExpr, BinaryOperator as Op, Expr, Ident, Query, SetExpr, Spanned, Subscript, Value, ValueWithSpan,
+    Values, VisitorMut,
 };
 use datafusion::sql::sqlparser::tokenizer::Span;
 use larch_proto::sql::Parameter;
+use larch_values::Number;
 
 use super::calls::{is_aggregate, rewrite_call};
 use super::operators::rewrite_operator;
 use super::scope::Scopes;
+use super::seq;
 use super::tokens::MAX_NESTING;
-use super::tree::{call, is_number, quoted, take, text};
+use super::tree::{call, is_number, quoted, take, text, with_types};
+use super::warnings::warning;
 use crate::error::mistake;
+use crate::typing::TYPED;
 
 /// An item of `SELECT`, rewritten.
 pub(super) struct Alias {
@@ -55,11 +59,40 @@ impl<'r, R: AsMut<Scopes>> ExprRewriter<'r, R> {
                 if let Value::Placeholder(name) = value {
                     *value = Value::SingleQuotedString(self.parameter(name, *span)?.to_owned());
                 }
+                // DataFusion would round it to a float.
+                if let Value::Number(digits, _) = value
+                    && digits.parse::<i64>().is_err()
+                    && let (whole, fraction) = digits.split_once('.').unwrap_or((digits, ""))
+                    && fraction.bytes().all(|digit| digit == b'0')
+                    && Number::parse(whole).is_some_and(Number::is_large_integer)
+                {
+                    *expr = call("number", [text(whole)]);
+                }
             }
             Expr::Function(_) => rewrite_call(expr, self.clauses.as_mut())?,
             _ => rewrite_operator(expr)?,
         }
+        if needs_types(expr) {
+            *expr = with_types(take(expr), TYPED);
+        }
         Ok(())
+    }
+
+    /// A parameter is a text, but `took > $least` means a number if it has one.
+    fn read_bounds_as_numbers(&self, expr: &mut Expr) {
+        let bounds = match expr {
+            Expr::BinaryOp { left, op: Op::Lt | Op::LtEq | Op::Gt | Op::GtEq, right } => [left, right],
+            Expr::Between { low, high, .. } => [low, high],
+            _ => return,
+        };
+        for bound in bounds {
+            if let Expr::Value(ValueWithSpan { value: Value::Placeholder(name), span }) = &**bound
+                && let Ok(value) = self.parameter(name, *span)
+                && Number::parse(value).is_some()
+            {
+                **bound = call("number", [text(value)]);
+            }
+        }
     }
 
     fn resolve(&mut self, path: &[Ident]) -> Result<Expr> {
@@ -97,6 +130,10 @@ impl<R: AsMut<Scopes>> VisitorMut for ExprRewriter<'_, R> {
 
     fn pre_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<DataFusionError> {
         to_flow(flatten_access(expr))?;
+        seq::ignore_case(expr);
+        self.read_bounds_as_numbers(expr);
+        let scopes = self.clauses.as_mut();
+        scopes.warnings.extend(warning(expr, scopes.is_seq));
         self.aggregates += usize::from(is_aggregate(expr));
         ControlFlow::Continue(())
     }
@@ -105,12 +142,27 @@ impl<R: AsMut<Scopes>> VisitorMut for ExprRewriter<'_, R> {
         self.aggregates -= usize::from(is_aggregate(expr));
         to_flow(self.rewrite(expr))
     }
+}
 
-    /// For windows and aggregates. The order of a query gets its keys when their types are known.
-    fn post_visit_order_by_expr(&mut self, key: &mut OrderByExpr) -> ControlFlow<DataFusionError> {
-        key.expr = call("sort_key", [take(&mut key.expr)]);
-        ControlFlow::Continue(())
-    }
+/// Whether `typing` converts the operands of this node. It sees binary operators without help.
+fn needs_types(expr: &Expr) -> bool {
+    matches!(
+        expr,
+        Expr::Function(_)
+            | Expr::Case { .. }
+            | Expr::InList { .. }
+            | Expr::InSubquery { .. }
+            | Expr::IsDistinctFrom(..)
+            | Expr::IsNotDistinctFrom(..)
+            | Expr::ILike { .. }
+            | Expr::Ceil { .. }
+            | Expr::Floor { .. }
+            | Expr::Extract { .. }
+            | Expr::Overlay { .. }
+            | Expr::Position { .. }
+            | Expr::Substring { .. }
+            | Expr::Trim { .. }
+    )
 }
 
 /// Turns `a['b']` into `a.b`, and `f(x).b` into `json_get(f(x), 'b')`.

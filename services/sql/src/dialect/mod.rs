@@ -3,7 +3,7 @@
 //! ```text
 //! select avg(details->>'ms') from stream where @t > now() - 5m and message like '%paid%'
 //!
-//! SELECT avg(number(`details.ms`)) FROM logs
+//! SELECT avg(`details.ms`) FROM logs
 //! WHERE `timestamp` > now() - INTERVAL '300000000 microseconds' AND regexp_like(`message`, '(?is)paid')
 //! ```
 //!
@@ -11,11 +11,16 @@
 
 mod calls;
 mod expression;
+mod keys;
 mod operators;
 mod query;
 mod scope;
+mod seq;
 mod tokens;
 mod tree;
+mod warnings;
+
+use std::collections::BTreeSet;
 
 use datafusion::error::Result;
 use datafusion::sql::sqlparser::ast::{Query, Statement};
@@ -24,12 +29,13 @@ use larch_proto::sql::Parameter;
 
 use crate::columns::Columns;
 use crate::error::mistake;
-use query::Rewriter;
+use query::{Place, Rewriter};
 
 pub(crate) struct Rewritten {
     pub(crate) query: Box<Query>,
     pub(crate) is_explain: bool,
     pub(crate) columns: Columns,
+    pub(crate) warnings: BTreeSet<&'static str>,
 }
 
 pub(crate) fn rewrite(text: &str, parameters: &[Parameter]) -> Result<Rewritten> {
@@ -44,6 +50,6 @@ pub(crate) fn rewrite(text: &str, parameters: &[Parameter]) -> Result<Rewritten>
     };
     tree::check_depth(&query)?;
     let mut rewriter = Rewriter::new(parameters);
-    rewriter.query(&mut query)?;
-    Ok(Rewritten { query, is_explain, columns: rewriter.scopes.columns })
+    rewriter.query(&mut query, Place::Statement)?;
+    Ok(Rewritten { query, is_explain, columns: rewriter.scopes.columns, warnings: rewriter.scopes.warnings })
 }

@@ -1,31 +1,25 @@
-//! Rewrites operators, so that a text that is no number gives NULL, and so that queriers and the engine share one kind of regex.
-//!
-//! `plan::operands` converts the operands of arithmetic and comparisons later, when their types are known.
+//! Rewrites operators and casts into the few that `typing` converts, and lets queriers and the engine share one kind of regex.
 
 use std::ops::ControlFlow;
 
 use datafusion::error::Result;
 use datafusion::sql::sqlparser::ast::{
-    BinaryOperator as Op, CaseWhen, CastKind, DataType, ExactNumberInfo, Expr, Interval, Spanned,
-    TimezoneInfo, UnaryOperator, visit_expressions,
+    BinaryOperator as Op, CaseWhen, DataType, ExactNumberInfo, Expr, Interval, Spanned, TimezoneInfo,
+    UnaryOperator, Value, visit_expressions,
 };
+use datafusion::sql::sqlparser::tokenizer::Span as Place;
 use larch_logql::{Flavor, Regex};
-use larch_proto::sql::parse_number;
 use larch_types::Span;
 
 use super::tree::{
-    as_text, binary, call, is_boolean, is_number, negate_if, take, text, to_condition, to_number,
-    to_plain_number, unify_types,
+    as_text, binary, call, is_number, negate_if, take, text, to_condition, try_cast, with_types,
+    without_types,
 };
 use crate::error::mistake;
+use crate::typing::{NEGATED, TYPED};
 
-#[derive(Debug, PartialEq, Eq)]
-pub(super) enum TypeClass {
-    Float,
-    Integer,
-    Text,
-    Other,
-}
+/// The scale of a plain `decimal` in DuckDB.
+const DEFAULT_SCALE: i64 = 3;
 
 /// Its operands are rewritten already.
 pub(super) fn rewrite_operator(expr: &mut Expr) -> Result<()> {
@@ -36,10 +30,26 @@ pub(super) fn rewrite_operator(expr: &mut Expr) -> Result<()> {
         Expr::UnaryOp { op: UnaryOperator::Not, expr }
         | Expr::IsTrue(expr)
         | Expr::IsFalse(expr)
+        | Expr::IsUnknown(expr)
+        | Expr::IsNotUnknown(expr)
         | Expr::IsNotTrue(expr)
         | Expr::IsNotFalse(expr) => to_condition(expr),
-        Expr::UnaryOp { op: UnaryOperator::Minus, expr } => to_number(expr),
-        Expr::Ceil { expr, .. } | Expr::Floor { expr, .. } => to_plain_number(expr),
+        Expr::UnaryOp { op: UnaryOperator::Minus, expr: value } if !is_number(value) => {
+            *expr = with_types(take(value), NEGATED);
+        }
+        Expr::SimilarTo { expr: value, .. } => {
+            return Err(mistake(
+                value.span(),
+                "SIMILAR TO is not supported; use LIKE, or ~ with a regular expression",
+            ));
+        }
+        Expr::UnaryOp { op: UnaryOperator::Plus, expr: value } => *expr = take(value),
+        Expr::Tuple(values) => {
+            return Err(mistake(
+                values.first().map_or(Place::empty(), Spanned::span),
+                "rows such as (a, b) are not supported; compare each value by itself",
+            ));
+        }
         Expr::BinaryOp {
             op: Op::PGRegexMatch | Op::PGRegexIMatch | Op::PGRegexNotMatch | Op::PGRegexNotIMatch,
             ..
@@ -51,7 +61,7 @@ pub(super) fn rewrite_operator(expr: &mut Expr) -> Result<()> {
         Expr::BinaryOp { left, op: Op::BitwiseXor, .. } => {
             return Err(mistake(left.span(), "^ is not supported; use power(x, y)"));
         }
-        // They would compare numbers as texts.
+        // They would compare the bytes of values.
         Expr::AnyOp { left, .. } | Expr::AllOp { left, .. } => {
             return Err(mistake(
                 left.span(),
@@ -64,42 +74,12 @@ pub(super) fn rewrite_operator(expr: &mut Expr) -> Result<()> {
                 (binary((**value).clone(), Op::GtEq, take(low)), binary(take(value), Op::LtEq, take(high)));
             *expr = negate_if(*negated, binary(lower, Op::And, upper));
         }
-        Expr::InList { expr: value, list, negated } if list.iter().any(is_number) => {
-            *expr = in_numbers(take(value), std::mem::take(list), *negated);
-        }
-        Expr::InList { expr: value, list, .. } if list.iter().all(is_boolean) => {
-            list.iter_mut().chain([&mut **value]).for_each(|one| *one = cast(take(one), DataType::Text));
-        }
-        Expr::IsDistinctFrom(left, right) | Expr::IsNotDistinctFrom(left, right) => {
-            unify_types(&mut [left, right])
-        }
-        Expr::Case { operand, conditions, else_result, .. } => {
-            rewrite_case(operand.take().as_deref(), conditions, else_result.as_deref_mut())
-        }
+        Expr::Case { operand, conditions, .. } => rewrite_case(operand.take().as_deref(), conditions),
         Expr::Cast { expr: value, data_type, .. } => *expr = cast(take(value), data_type.clone()),
         Expr::Interval(interval) => rewrite_interval(interval)?,
         _ => {}
     }
     Ok(())
-}
-
-/// Texts in the list that are no numbers are still compared as texts.
-fn in_numbers(value: Expr, list: Vec<Expr>, negated: bool) -> Expr {
-    let is_text = |one: &Expr| as_text(one).is_some_and(|text| parse_number(text).is_none());
-    let (texts, mut numbers): (Vec<Expr>, Vec<Expr>) = list.into_iter().partition(is_text);
-    let mut number = value.clone();
-    numbers.iter_mut().chain([&mut number]).for_each(to_plain_number);
-    let in_list = |value, list| Expr::InList { expr: Box::new(value), list, negated };
-    if texts.is_empty() {
-        return in_list(number, numbers);
-    }
-    // A text that is no number differs from all numbers.
-    let numbers = Box::new(in_list(number, numbers));
-    if negated {
-        binary(in_list(value, texts), Op::And, Expr::IsNotFalse(numbers))
-    } else {
-        binary(in_list(value, texts), Op::Or, Expr::IsTrue(numbers))
-    }
 }
 
 fn rewrite_match(expr: &mut Expr) -> Result<()> {
@@ -117,11 +97,20 @@ fn rewrite_match(expr: &mut Expr) -> Result<()> {
         }
         Expr::Like { negated, any: false, expr: value, pattern, escape_char }
         | Expr::ILike { negated, any: false, expr: value, pattern, escape_char } => {
-            let escape = escape_char.as_deref().map_or(Some('\\'), |escape| as_text(escape)?.chars().next());
+            let escape = escape_char.as_deref().and_then(|escape| as_text(escape)?.chars().next());
             let Some(regex) = as_text(pattern).map(|pattern| like_regex(pattern, escape)) else {
-                let (value, pattern, escape_char) =
-                    (Box::new(take(value)), Box::new(take(pattern)), escape_char.take());
-                *expr = Expr::ILike { negated: *negated, any: false, expr: value, pattern, escape_char };
+                let mut pattern = take(pattern);
+                // DataFusion would take a backslash for an escape.
+                if escape.is_none() {
+                    pattern = with_types(call("replace", [pattern, text(r"\"), text(r"\\")]), TYPED);
+                }
+                *expr = Expr::ILike {
+                    negated: *negated,
+                    any: false,
+                    expr: Box::new(take(value)),
+                    pattern: Box::new(pattern),
+                    escape_char: escape_char.take(),
+                };
                 return Ok(());
             };
             Regex::new(&regex, Flavor::Search)
@@ -148,7 +137,7 @@ fn at_time_zone(time: Expr, zone: Expr) -> Expr {
             ControlFlow::Continue(())
         }
     };
-    let literal = match &time {
+    let literal = match without_types(&time) {
         Expr::Cast { expr, .. } => as_text(expr).map(str::to_owned),
         Expr::TypedString(typed) => typed.value.clone().into_string(),
         other => as_text(other).map(str::to_owned),
@@ -157,21 +146,21 @@ fn at_time_zone(time: Expr, zone: Expr) -> Expr {
         Some(literal) => !literal.split_once(':').is_some_and(|(_, rest)| rest.contains(['Z', '+', '-'])),
         None => visit_expressions(&time, is_converted).is_break(),
     };
+    let time = cast(time, DataType::Timestamp(None, TimezoneInfo::None));
     let zones = if is_local { [zone, text("UTC")] } else { [text("UTC"), zone] };
     let convert = |time, zone| Expr::AtTimeZone { timestamp: Box::new(time), time_zone: Box::new(zone) };
-    call("to_local_time", [zones.into_iter().fold(time, convert)])
+    // In parentheses, `typing` leaves it alone.
+    Expr::Nested(Box::new(call("to_local_time", [zones.into_iter().fold(time, convert)])))
 }
 
 /// `CASE x WHEN 1` becomes `CASE WHEN x = 1`, whose operands are converted like those of any comparison.
-fn rewrite_case(operand: Option<&Expr>, branches: &mut [CaseWhen], otherwise: Option<&mut Expr>) {
-    for when in branches.iter_mut() {
+fn rewrite_case(operand: Option<&Expr>, branches: &mut [CaseWhen]) {
+    for when in branches {
         match operand {
             Some(operand) => when.condition = binary(operand.clone(), Op::Eq, take(&mut when.condition)),
             None => to_condition(&mut when.condition),
         }
     }
-    let results = branches.iter_mut().map(|when| &mut when.result).chain(otherwise);
-    unify_types(&mut results.collect::<Vec<_>>());
 }
 
 pub(super) fn check_regex(regex: &Expr) -> Result<&str> {
@@ -180,35 +169,29 @@ pub(super) fn check_regex(regex: &Expr) -> Result<&str> {
     Regex::new(pattern, Flavor::Search).map(|_| pattern).map_err(|error| mistake(regex.span(), error))
 }
 
-pub(super) fn classify(data_type: &DataType) -> TypeClass {
+/// All integers and all floats have 64 bits.
+fn cast(value: Expr, data_type: DataType) -> Expr {
+    if let DataType::Decimal(digits) | DataType::Numeric(digits) | DataType::Dec(digits) = data_type {
+        let scale = match digits {
+            ExactNumberInfo::None => DEFAULT_SCALE,
+            ExactNumberInfo::Precision(_) => 0,
+            ExactNumberInfo::PrecisionAndScale(_, scale) => scale,
+        };
+        return with_types(
+            call("round", [value, Expr::value(Value::Number(scale.to_string(), false))]),
+            TYPED,
+        );
+    }
     let name = data_type.to_string().to_lowercase();
-    match name.split([' ', '(']).next().unwrap_or_default() {
-        "float" | "float4" | "float8" | "real" | "double" | "numeric" | "decimal" => TypeClass::Float,
+    let wide = match name.split([' ', '(']).next().unwrap_or_default() {
+        "float" | "float4" | "float8" | "real" | "double" => DataType::Double(ExactNumberInfo::None),
         "int" | "int2" | "int4" | "int8" | "integer" | "tinyint" | "smallint" | "bigint" => {
-            TypeClass::Integer
+            DataType::BigInt(None)
         }
-        "text" | "varchar" | "char" | "character" | "string" => TypeClass::Text,
-        _ => TypeClass::Other,
-    }
-}
-
-/// Only the cast of a literal can fail, because that is a mistake in the statement.
-pub(super) fn cast(value: Expr, data_type: DataType) -> Expr {
-    let kind = if matches!(value, Expr::Value(_)) { CastKind::Cast } else { CastKind::TryCast };
-    let to = |kind, value, data_type| Expr::Cast { kind, expr: Box::new(value), data_type, format: None };
-    let seconds = |value| call("seconds", [value]);
-    match classify(&data_type) {
-        TypeClass::Float => {
-            to(CastKind::TryCast, call("number", [seconds(value)]), DataType::Double(ExactNumberInfo::None))
-        }
-        // A float would lose the last digits of a large id.
-        TypeClass::Integer => {
-            let ways = [seconds(value.clone()), call("number", [seconds(value)])];
-            call("coalesce", ways.map(|way| to(CastKind::TryCast, way, DataType::BigInt(None))))
-        }
-        TypeClass::Text => to(kind, value, DataType::Text),
-        TypeClass::Other => to(kind, value, data_type),
-    }
+        "text" | "varchar" | "char" | "character" | "string" => DataType::Text,
+        _ => data_type,
+    };
+    try_cast(value, wide)
 }
 
 /// Reads lengths as LogQL writes them. DataFusion reads those with words.

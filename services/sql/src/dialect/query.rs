@@ -10,12 +10,26 @@ use datafusion::sql::sqlparser::tokenizer::Span;
 use larch_proto::sql::Parameter;
 
 use super::expression::{Alias, ExprRewriter};
+use super::keys::{TIME_SLICE, show_keys};
 use super::scope::{Relation, Scopes};
-use super::tree::{as_text, binary, is_number, quoted, to_condition};
-use crate::columns::{Columns, unique_name};
+use super::seq;
+use super::tree::{as_text, binary, is_number, quoted, to_condition, with_types};
+use crate::columns::unique_name;
 use crate::error::{mistake, unknown};
+use crate::typing::SET_MEMBER;
 
-const TABLES: [&str; 2] = ["logs", "stream"];
+const SEQ_TABLE: &str = "stream";
+const TABLES: [&str; 2] = ["logs", SEQ_TABLE];
+
+/// Where a query stands.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Place {
+    /// Its columns are the result.
+    Statement,
+    /// On one side of `UNION`, `EXCEPT` or `INTERSECT`.
+    SetMember,
+    Subquery,
+}
 
 pub(super) struct Rewriter<'p> {
     pub(super) scopes: Scopes,
@@ -26,21 +40,21 @@ pub(super) struct Rewriter<'p> {
 
 impl<'p> Rewriter<'p> {
     pub(super) fn new(parameters: &'p [Parameter]) -> Self {
-        Self { scopes: Scopes { stack: Vec::new(), columns: Columns::new() }, parameters, named: Vec::new() }
+        Self { scopes: Scopes::new(), parameters, named: Vec::new() }
     }
 
     /// Returns the columns of its result.
-    pub(super) fn query(&mut self, query: &mut Query) -> Result<Relation> {
+    pub(super) fn query(&mut self, query: &mut Query, place: Place) -> Result<Relation> {
         let outer = self.named.len();
         if let Some(with) = query.with.as_ref().filter(|with| with.recursive) {
             return Err(mistake(with.with_token.0.span, "recursive queries are not allowed"));
         }
         for named in query.with.iter_mut().flat_map(|with| &mut with.cte_tables) {
             named.materialized = None;
-            let relation = self.query(&mut named.query)?;
+            let relation = self.query(&mut named.query, Place::Subquery)?;
             self.named.push(rename(relation, &named.alias));
         }
-        let result = self.body(&mut query.body, query.order_by.as_mut())?;
+        let result = self.body(&mut query.body, query.order_by.as_mut(), place)?;
         self.expressions(&mut query.limit_clause, &[])?;
         if let Some(LimitClause::LimitOffset { limit, offset, .. }) = &mut query.limit_clause {
             // Parameters are texts.
@@ -55,10 +69,10 @@ impl<'p> Rewriter<'p> {
         Ok(result)
     }
 
-    fn body(&mut self, body: &mut SetExpr, order: Option<&mut OrderBy>) -> Result<Relation> {
+    fn body(&mut self, body: &mut SetExpr, order: Option<&mut OrderBy>, place: Place) -> Result<Relation> {
         let result = match body {
-            SetExpr::Select(select) => return self.select(select, order),
-            SetExpr::Query(query) => self.query(query)?,
+            SetExpr::Select(select) => return self.select(select, order, place),
+            SetExpr::Query(query) => self.query(query, place)?,
             // DataFusion would not count the copies of a row.
             SetExpr::SetOperation { op, set_quantifier: SetQuantifier::All, .. }
                 if *op != SetOperator::Union =>
@@ -66,8 +80,8 @@ impl<'p> Rewriter<'p> {
                 return Err(mistake(Span::empty(), format!("{op} ALL is not supported; leave out ALL")));
             }
             SetExpr::SetOperation { left, right, .. } => {
-                let result = self.body(left, None)?;
-                self.body(right, None)?;
+                let result = self.body(left, None, Place::SetMember)?;
+                self.body(right, None, Place::SetMember)?;
                 result
             }
             SetExpr::Values(values) => {
@@ -86,7 +100,12 @@ impl<'p> Rewriter<'p> {
         Ok(result)
     }
 
-    fn select(&mut self, select: &mut Select, order: Option<&mut OrderBy>) -> Result<Relation> {
+    fn select(
+        &mut self,
+        select: &mut Select,
+        mut order: Option<&mut OrderBy>,
+        place: Place,
+    ) -> Result<Relation> {
         if select.into.is_some() {
             return Err(mistake(select.select_token.0.span, "SELECT INTO is not allowed"));
         }
@@ -94,7 +113,7 @@ impl<'p> Rewriter<'p> {
         for table in &mut select.from {
             self.joins(table)?;
         }
-        let (result, aliases) = self.projection(&mut select.projection)?;
+        let (result, mut aliases) = self.projection(&mut select.projection, place)?;
         self.expressions(&mut select.selection, &[])?;
         self.expressions(&mut select.named_window, &[])?;
         if let Some(Distinct::On(keys)) = &select.distinct
@@ -104,20 +123,31 @@ impl<'p> Rewriter<'p> {
         }
         self.expressions(&mut select.distinct, &aliases)?;
         if let GroupByExpr::Expressions(keys, _) = &mut select.group_by {
+            let is_seq = self.scopes.is_seq || keys.iter().any(seq::is_seq_key);
+            let names = keys.iter().map(|key| self.key_name(key)).collect();
             self.group_by(keys, &aliases)?;
+            if is_seq && place == Place::Statement && select.distinct.is_none() {
+                show_keys(select, order.as_deref_mut(), names, &mut aliases);
+            }
         }
         self.expressions(&mut select.having, &aliases)?;
         self.expressions(&mut select.qualify, &aliases)?;
-        select.selection.iter_mut().chain(&mut select.having).for_each(to_condition);
+        select
+            .selection
+            .iter_mut()
+            .chain(&mut select.having)
+            .chain(&mut select.qualify)
+            .for_each(to_condition);
         self.order_by(order, &aliases)?;
         self.scopes.stack.pop();
         Ok(result)
     }
 
     /// Gives each expression an alias, because DataFusion would name it after its rewritten text.
-    fn projection(&mut self, items: &mut [SelectItem]) -> Result<(Relation, Vec<Alias>)> {
+    fn projection(&mut self, items: &mut [SelectItem], place: Place) -> Result<(Relation, Vec<Alias>)> {
         let (mut result, mut aliases) = (Relation::default(), Vec::new());
         for item in items {
+            seq::restore_alias(item);
             let (mut expr, name) = match item {
                 SelectItem::UnnamedExpr(expr) => (expr.clone(), self.default_name(expr)),
                 SelectItem::ExprWithAlias { expr, alias } => (expr.clone(), alias.value.clone()),
@@ -133,7 +163,9 @@ impl<'p> Rewriter<'p> {
             };
             let name = unique_name(&name, |name| result.columns.iter().any(|taken| taken == name));
             self.expressions(&mut expr, &[])?;
-            *item = SelectItem::ExprWithAlias { expr: expr.clone(), alias: quoted(&name, Span::empty()) };
+            let shown =
+                if place == Place::SetMember { with_types(expr.clone(), SET_MEMBER) } else { expr.clone() };
+            *item = SelectItem::ExprWithAlias { expr: shown, alias: quoted(&name, Span::empty()) };
             result.columns.push(name.clone());
             aliases.push(Alias { name, expr });
         }
@@ -146,6 +178,14 @@ impl<'p> Rewriter<'p> {
             Expr::CompoundIdentifier(path) => self.scopes.split(path).1.join("."),
             Expr::Cast { expr, .. } | Expr::Nested(expr) => self.default_name(expr),
             other => other.to_string(),
+        }
+    }
+
+    fn key_name(&self, key: &Expr) -> String {
+        match key {
+            Expr::Collate { expr, .. } => self.default_name(expr),
+            _ if seq::is_time_slice(key) => TIME_SLICE.to_owned(),
+            _ => self.default_name(key),
         }
     }
 
@@ -202,7 +242,10 @@ impl<'p> Rewriter<'p> {
                 return Err(mistake(join.relation.span(), "this kind of join is not supported"));
             };
             match constraint {
-                JoinConstraint::On(condition) => self.expressions(condition, &[])?,
+                JoinConstraint::On(condition) => {
+                    self.expressions(condition, &[])?;
+                    to_condition(condition);
+                }
                 JoinConstraint::Using(names) => *constraint = self.using(names, is_inner)?,
                 JoinConstraint::Natural => {
                     return Err(mistake(join.relation.span(), "NATURAL JOIN is not supported; use ON"));
@@ -262,6 +305,7 @@ impl<'p> Rewriter<'p> {
                 let relation = match self.named.iter().rfind(|named| named.name == written.value) {
                     Some(named) => named.clone(),
                     None if TABLES.iter().any(|table| table.eq_ignore_ascii_case(&written.value)) => {
+                        self.scopes.is_seq |= written.value.eq_ignore_ascii_case(SEQ_TABLE);
                         Relation { name: written.value, has_fields: true, ..Relation::default() }
                     }
                     None => {
@@ -277,7 +321,7 @@ impl<'p> Rewriter<'p> {
                 let name = Ident::new(format!("subquery {number}"));
                 let alias =
                     alias.get_or_insert(TableAlias { explicit: true, name, columns: Vec::new(), at: None });
-                rename(self.query(subquery)?, alias)
+                rename(self.query(subquery, Place::Subquery)?, alias)
             }
             TableFactor::NestedJoin { table_with_joins, alias: None } => return self.joins(table_with_joins),
             _ => return Err(mistake(table.span(), "FROM takes only the table logs and subqueries")),
@@ -289,7 +333,8 @@ impl<'p> Rewriter<'p> {
     /// Rewrites all expressions below a node.
     fn expressions(&mut self, node: &mut impl VisitMut, aliases: &[Alias]) -> Result<()> {
         let parameters = self.parameters;
-        let subquery = |rewriter: &mut Self, query: &mut Query| rewriter.query(query).map(drop);
+        let subquery =
+            |rewriter: &mut Self, query: &mut Query| rewriter.query(query, Place::Subquery).map(drop);
         node.visit(&mut ExprRewriter::new(self, subquery, parameters, aliases))
             .break_value()
             .map_or(Ok(()), Err)

@@ -1,5 +1,7 @@
 //! Finds out what a name refers to: a column of a subquery, or else a field of the rows.
 
+use std::collections::BTreeSet;
+
 use datafusion::error::Result;
 use datafusion::sql::sqlparser::ast::{Expr, Ident};
 use datafusion::sql::sqlparser::tokenizer::Span;
@@ -8,6 +10,20 @@ use larch_proto::sql::SourceKind;
 use super::tree::{call, quoted, text};
 use crate::columns::Columns;
 use crate::error::{mistake, unknown};
+
+/// Standard fields of Seq: their names in its queries, in CLEF, and in the lines that Larch makes of its events.
+const SEQ_FIELDS: [[&str; 3]; 10] = [
+    ["@MessageTemplate", "@mt", "message_template"],
+    ["@Exception", "@x", "exception"],
+    ["@EventType", "@i", "event_id"],
+    ["@TraceId", "@tr", "trace_id"],
+    ["@SpanId", "@sp", "span_id"],
+    ["@ParentId", "@ps", "parent_span_id"],
+    ["@Start", "@st", "span_start"],
+    ["@SpanKind", "@sk", "span_kind"],
+    ["@Resource", "@ra", "resource"],
+    ["@Scope", "@sc", "scope"],
+];
 
 /// A table or subquery.
 #[derive(Debug, Clone, Default)]
@@ -24,9 +40,16 @@ pub(super) struct Scopes {
     /// The relations of each enclosing `SELECT`, outermost first.
     pub(super) stack: Vec<Vec<Relation>>,
     pub(super) columns: Columns,
+    /// Whether the statement has named the table `stream`, as users of Seq do.
+    pub(super) is_seq: bool,
+    pub(super) warnings: BTreeSet<&'static str>,
 }
 
 impl Scopes {
+    pub(super) fn new() -> Self {
+        Self { stack: Vec::new(), columns: Columns::new(), is_seq: false, warnings: BTreeSet::new() }
+    }
+
     /// Splits a path into the relation that it begins with, if any, and its names.
     pub(super) fn split<'p>(&self, path: &'p [Ident]) -> (Option<&'p Ident>, Vec<&'p str>) {
         let is_relation =
@@ -94,12 +117,14 @@ fn add_field(columns: &mut Columns, names: &[&str]) -> (String, usize) {
         "@t" | "@Timestamp" => "timestamp",
         "@l" | "@Level" => "level",
         "@m" | "@Message" => "message",
-        "@mt" | "@MessageTemplate" => "message_template",
-        "@x" | "@Exception" => "exception",
+        "@Data" | "@Document" => "line",
         other => other,
     };
     let keys: Vec<&str> =
         names[1..].iter().copied().take_while(|key| key.parse::<usize>().is_err()).collect();
+    if let Some([_, clef, stored]) = SEQ_FIELDS.iter().find(|names| names[..2].contains(&first)) {
+        return (columns.add_from_seq(stored, clef, &keys.join(".")), 1 + keys.len());
+    }
     let column = match (first, keys.join(".").as_str()) {
         (_, "") => columns.add(first),
         ("labels", rest) => columns.add_member(SourceKind::Label, first, rest),

@@ -3,16 +3,18 @@
 //! ```text
 //! # note      a comment
 //! 5m          INTERVAL '5m'
+//! any(x)      bool_or(x)
 //! a->>'b'     a."b", so that a cast behind it applies to the value
 //! ```
 
 use datafusion::error::{DataFusionError, Result};
-use datafusion::sql::sqlparser::ast::Statement;
-use datafusion::sql::sqlparser::dialect::Dialect;
+use datafusion::sql::sqlparser::ast::{Expr, Ident, Statement};
+use datafusion::sql::sqlparser::dialect::{Dialect, Precedence};
 use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::{Parser, ParserError};
 use datafusion::sql::sqlparser::tokenizer::{Location, Span, Token, TokenWithSpan, Tokenizer};
 
+use super::seq::IGNORE_CASE;
 use crate::error::mistake;
 
 const MAX_STATEMENT_BYTES: usize = 64 << 10;
@@ -33,7 +35,22 @@ impl Dialect for LogsDialect {
         character.is_alphanumeric() || character == '_' || character == '@'
     }
 
+    fn get_next_precedence(&self, parser: &Parser<'_>) -> Option<Result<u8, ParserError>> {
+        is_ignore_case(parser).then(|| Ok(self.prec_value(Precedence::Like) - 1))
+    }
+
+    fn parse_infix(&self, parser: &mut Parser<'_>, expr: &Expr, _: u8) -> Option<Result<Expr, ParserError>> {
+        is_ignore_case(parser).then(|| {
+            parser.advance_token();
+            Ok(Expr::Collate { expr: Box::new(expr.clone()), collation: Ident::new(IGNORE_CASE).into() })
+        })
+    }
+
     fn supports_filter_during_aggregation(&self) -> bool {
+        true
+    }
+
+    fn supports_order_by_all(&self) -> bool {
         true
     }
 
@@ -44,6 +61,10 @@ impl Dialect for LogsDialect {
     fn supports_window_function_null_treatment_arg(&self) -> bool {
         true
     }
+}
+
+fn is_ignore_case(parser: &Parser<'_>) -> bool {
+    matches!(&parser.peek_token_ref().token, Token::Word(word) if word.quote_style.is_none() && word.value.eq_ignore_ascii_case(IGNORE_CASE))
 }
 
 pub(super) fn parse(text: &str) -> Result<Statement> {
@@ -125,6 +146,7 @@ fn replace_tokens(tokens: Vec<TokenWithSpan>) -> Result<Vec<TokenWithSpan>> {
         replaced.extend([TokenWithSpan::new(first, start), TokenWithSpan::new(second, start.union(&span))]);
     }
     quote_interval_names(&mut replaced);
+    rename_any_and_all(&mut replaced);
     Ok(replaced)
 }
 
@@ -147,6 +169,28 @@ fn quote_interval_names(tokens: &mut [TokenWithSpan]) {
         if !is_type && !has_length && is(&tokens[place].token, Keyword::INTERVAL) {
             tokens[place].token = Token::make_word(&tokens[place].token.to_string(), Some('"'));
         }
+    }
+}
+
+/// Unless they follow a comparison or `UNION`, they are the aggregates of Seq.
+fn rename_any_and_all(tokens: &mut [TokenWithSpan]) {
+    for place in 1..tokens.len().saturating_sub(1) {
+        let is_standard = match &tokens[place - 1].token {
+            Token::Eq | Token::DoubleEq | Token::Neq | Token::Lt | Token::LtEq | Token::Gt | Token::GtEq => {
+                true
+            }
+            Token::Word(word) => matches!(
+                word.keyword,
+                Keyword::UNION | Keyword::EXCEPT | Keyword::INTERSECT | Keyword::LIKE | Keyword::ILIKE
+            ),
+            _ => false,
+        };
+        let name = match (&tokens[place].token, &tokens[place + 1].token) {
+            (Token::Word(word), Token::LParen) if word.keyword == Keyword::ANY && !is_standard => "bool_or",
+            (Token::Word(word), Token::LParen) if word.keyword == Keyword::ALL && !is_standard => "bool_and",
+            _ => continue,
+        };
+        tokens[place].token = Token::make_word(name, None);
     }
 }
 

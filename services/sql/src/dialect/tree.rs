@@ -3,14 +3,15 @@
 use std::ops::ControlFlow;
 
 use datafusion::error::Result;
-use datafusion::sql::sqlparser::ast::helpers::attached_token::AttachedToken;
 use datafusion::sql::sqlparser::ast::{
-    BinaryOperator, CaseWhen, CastKind, DataType, Expr, Function, FunctionArg, FunctionArgExpr,
-    FunctionArgumentList, FunctionArguments, Ident, ObjectName, Query, UnaryOperator, Value, Visit, Visitor,
+    BinaryOperator, CastKind, DataType, Expr, Function, FunctionArg, FunctionArgExpr, FunctionArgumentList,
+    FunctionArguments, Ident, ObjectName, OrderByExpr, OrderByOptions, Query, UnaryOperator, Value, Visit,
+    Visitor,
 };
 use datafusion::sql::sqlparser::tokenizer::Span;
 
 use crate::error::mistake;
+use crate::typing::TYPED;
 
 /// Each operator of a chain such as `a OR b OR c` is a level. Planning takes time that grows with the square of it.
 const MAX_DEPTH: usize = 500;
@@ -57,6 +58,10 @@ pub(super) fn binary(left: Expr, op: BinaryOperator, right: Expr) -> Expr {
     Expr::BinaryOp { left: Box::new(left), op, right: Box::new(right) }
 }
 
+pub(super) fn ascending(expr: Expr) -> OrderByExpr {
+    OrderByExpr { expr, options: OrderByOptions::default(), with_fill: None }
+}
+
 pub(super) fn negate_if(is_negated: bool, expr: Expr) -> Expr {
     if is_negated { Expr::UnaryOp { op: UnaryOperator::Not, expr: Box::new(expr) } } else { expr }
 }
@@ -79,37 +84,32 @@ pub(super) fn call(name: &str, arguments: impl IntoIterator<Item = Expr>) -> Exp
     })
 }
 
-/// Converts the value to a number if it turns out to be a text.
-pub(super) fn to_number(expr: &mut Expr) {
-    if !is_number(expr) {
-        *expr = call("number", [take(expr)]);
+/// Hands a node to `typing`, when DataFusion knows the types of its operands. `op` is one of the operators of that module.
+pub(super) fn with_types(expr: Expr, op: &str) -> Expr {
+    // DataFusion takes a bare operator only in some places.
+    Expr::Nested(Box::new(binary(expr, BinaryOperator::Custom(op.to_owned()), Expr::value(Value::Null))))
+}
+
+/// The reverse of [`with_types`]. Other nodes stay as they are.
+pub(super) fn without_types(expr: &Expr) -> &Expr {
+    if let Expr::Nested(inner) = expr
+        && let Expr::BinaryOp { left, op: BinaryOperator::Custom(_), .. } = &**inner
+    {
+        return left;
     }
+    expr
 }
 
-/// Like [`to_number`], and converts the difference of two times to seconds.
-pub(super) fn to_plain_number(expr: &mut Expr) {
-    if !is_number(expr) {
-        *expr = call("number", [call("seconds", [take(expr)])]);
-    }
+/// It gives NULL for a value that does not convert.
+pub(super) fn try_cast(value: Expr, data_type: DataType) -> Expr {
+    with_types(Expr::Cast { kind: CastKind::TryCast, expr: Box::new(value), data_type, format: None }, TYPED)
 }
 
-/// Converts the value to a number, or to NULL if its comparison with 0 fails.
-pub(super) fn null_unless(expr: &mut Expr, op: BinaryOperator) {
-    to_plain_number(expr);
-    let condition = binary(expr.clone(), op, Expr::value(Value::Number("0".to_owned(), false)));
-    let (case_token, end_token) = (AttachedToken::empty(), AttachedToken::empty());
-    let conditions = vec![CaseWhen { condition, result: take(expr) }];
-    *expr = Expr::Case { case_token, end_token, operand: None, conditions, else_result: None };
-}
-
-/// Lets a field stand for the condition that it is `true`.
+/// Lets any value stand for the condition that it is true.
 pub(super) fn to_condition(expr: &mut Expr) {
-    match expr {
-        Expr::Nested(inner) => to_condition(inner),
-        Expr::Identifier(_) | Expr::CompoundIdentifier(_) => {
-            *expr = binary(take(expr), BinaryOperator::Eq, Expr::value(Value::Boolean(true)));
-        }
-        _ => {}
+    // Long chains of them would only get deeper.
+    if !matches!(expr, Expr::BinaryOp { op: BinaryOperator::And | BinaryOperator::Or, .. }) {
+        *expr = try_cast(take(expr), DataType::Boolean);
     }
 }
 
@@ -121,29 +121,7 @@ pub(super) fn is_number(expr: &Expr) -> bool {
     }
 }
 
-pub(super) fn is_boolean(expr: &Expr) -> bool {
-    matches!(expr, Expr::Value(value) if matches!(value.value, Value::Boolean(_)))
-}
-
 pub(super) fn as_text(expr: &Expr) -> Option<&str> {
     let Expr::Value(value) = expr else { return None };
     if let Value::SingleQuotedString(text) = &value.value { Some(text) } else { None }
-}
-
-/// Alternatives need one type. A number among them makes all of them numbers, unless there is a literal text too.
-/// A boolean makes them booleans.
-pub(super) fn unify_types(alternatives: &mut [&mut Expr]) {
-    if alternatives.iter().any(|one| is_boolean(one)) {
-        for one in alternatives.iter_mut().filter(|one| !matches!(one, Expr::Value(_))) {
-            let (kind, expr) = (CastKind::TryCast, Box::new(take(one)));
-            **one = Expr::Cast { kind, expr, data_type: DataType::Boolean, format: None };
-        }
-    }
-    if alternatives.iter().any(|one| is_number(one)) && alternatives.iter().all(|one| as_text(one).is_none())
-    {
-        alternatives
-            .iter_mut()
-            .filter(|one| !matches!(one, Expr::Value(_)))
-            .for_each(|one| to_plain_number(one));
-    }
 }

@@ -1,27 +1,58 @@
-//! Functions of single values.
+//! Declares the functions of single values. Each reads arguments of any type.
 
+use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
-use datafusion::arrow::array::{ArrayRef, AsArray, BinaryArray, BooleanArray, Float64Array, StringArray};
-use datafusion::arrow::compute::cast;
-use datafusion::arrow::datatypes::{DataType, Float64Type, Int64Type, TimeUnit};
-use datafusion::error::{DataFusionError, Result};
-use datafusion::logical_expr::simplify::{ExprSimplifyResult, SimplifyContext};
+use datafusion::arrow::array::ArrayRef;
+use datafusion::arrow::datatypes::{DataType, IntervalUnit, TimeUnit};
+use datafusion::common::exec_err;
+use datafusion::error::Result;
 use datafusion::logical_expr::{
     ColumnarValue, Expr, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
-use larch_logql::{Flavor, Regex};
-use larch_proto::sql::parse_number;
-use serde_json::Value;
+
+use super::arithmetic::{Arithmetic, calculate, elapsed, scale_interval};
+use super::values::{Values, encode_numbers, encode_values};
+use super::{compare, convert, text};
+use crate::columns::{COMPUTED, FIELD, TIME};
+use crate::connection::Connection;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum Scalar {
-    /// Converts texts and booleans, and leaves other types as they are.
+    // Conversions. A value that does not convert gives NULL.
+    Text,
     Number,
-    /// Converts the difference of two times, and leaves other types as they are.
-    Seconds,
-    /// Sorts the numbers among texts by value and first. It leaves other types as they are.
+    Float,
+    /// Fails for an integer that would lose digits.
+    ExactFloat,
+    Integer,
+    /// An integer that must not be negative.
+    Position,
+    Time,
+    /// Leaves the value as it is.
+    Dynamic,
+
+    /// Whether the first argument equals one of the others.
+    IsIn,
+    /// -1, 0 or 1.
+    Compare,
+    /// A text that only equal values share.
+    Identity,
+    /// Bytes that sort as the value does.
     SortKey,
+    /// The same, from which [`Scalar::Unrank`] gets the value back.
+    Rank,
+    Unrank,
+    Greatest,
+    Least,
+
+    /// Exact for integers.
+    Arithmetic(Arithmetic),
+    /// The difference of two times.
+    Elapsed,
+    /// An interval times a number.
+    Scale,
+
     JsonGet,
     RegexpLike,
     RegexpExtract,
@@ -29,26 +60,37 @@ pub(crate) enum Scalar {
     Logql,
 }
 
-#[derive(Debug, PartialEq, Eq, Hash)]
+#[derive(Debug)]
 struct Function {
     kind: Scalar,
     signature: Signature,
+    /// If set, it warns about values that its caller probably does not expect.
+    connection: Option<Arc<Connection>>,
 }
 
 impl Scalar {
-    pub(crate) const ALL: [Self; 7] = [
-        Self::Number,
-        Self::Seconds,
-        Self::SortKey,
-        Self::JsonGet,
-        Self::RegexpLike,
-        Self::RegexpExtract,
-        Self::Logql,
-    ];
+    /// Those that a statement can call.
+    pub(crate) const PUBLIC: [Self; 5] =
+        [Self::Number, Self::JsonGet, Self::RegexpLike, Self::RegexpExtract, Self::Logql];
 
-    pub(crate) fn function(self) -> ScalarUDF {
-        let arguments = if matches!(self, Self::Number | Self::Seconds | Self::SortKey) { 1 } else { 2 };
-        Function { kind: self, signature: Signature::any(arguments, Volatility::Immutable) }.into()
+    pub(crate) fn function(self, connection: Option<Arc<Connection>>) -> ScalarUDF {
+        let signature = match self {
+            Self::Number => Signature::any(1, Volatility::Immutable),
+            Self::JsonGet | Self::RegexpLike | Self::RegexpExtract => {
+                Signature::any(2, Volatility::Immutable)
+            }
+            _ => Signature::variadic_any(Volatility::Immutable),
+        };
+        Function { kind: self, signature, connection }.into()
+    }
+
+    pub(crate) fn call(self, arguments: impl IntoIterator<Item = Expr>) -> Expr {
+        self.function(None).call(arguments.into_iter().collect())
+    }
+
+    /// For the input of an order or of an aggregate.
+    pub(crate) fn call_with_warnings(self, argument: Expr, connection: &Arc<Connection>) -> Expr {
+        self.function(Some(Arc::clone(connection))).call(vec![argument])
     }
 
     /// The arguments of an expression, if it calls this function.
@@ -59,29 +101,34 @@ impl Scalar {
 
     const fn name(self) -> &'static str {
         match self {
+            Self::Text => "text",
             Self::Number => "number",
-            Self::Seconds => "seconds",
+            Self::Float => "float",
+            Self::ExactFloat => "exact_float",
+            Self::Integer => "integer",
+            Self::Position => "checked_position",
+            Self::Time => "to_time",
+            Self::Dynamic => "value",
+            Self::IsIn => "is_in",
+            Self::Compare => "compare",
+            Self::Identity => "identity",
             Self::SortKey => "sort_key",
+            Self::Rank => "ranked",
+            Self::Unrank => "unranked",
+            Self::Greatest => "greatest_value",
+            Self::Least => "least_value",
+            Self::Arithmetic(Arithmetic::Add) => "add",
+            Self::Arithmetic(Arithmetic::Subtract) => "subtract",
+            Self::Arithmetic(Arithmetic::Multiply) => "multiply",
+            Self::Arithmetic(Arithmetic::Remainder) => "remainder",
+            Self::Elapsed => "elapsed",
+            Self::Scale => "scale",
             Self::JsonGet => "json_get",
             Self::RegexpLike => "regexp_like",
             Self::RegexpExtract => "regexp_extract",
             Self::Logql => "logql",
         }
     }
-
-    /// Whether it returns a value of this type unchanged.
-    fn keeps(self, input: &DataType) -> bool {
-        match self {
-            Self::Number => !is_text(input) && !matches!(input, DataType::Boolean | DataType::Null),
-            Self::Seconds => !matches!(input, DataType::Duration(_)),
-            Self::SortKey => !is_text(input),
-            _ => false,
-        }
-    }
-}
-
-pub(crate) const fn is_text(data_type: &DataType) -> bool {
-    matches!(data_type, DataType::Utf8 | DataType::Utf8View | DataType::LargeUtf8)
 }
 
 impl ScalarUDFImpl for Function {
@@ -94,151 +141,87 @@ impl ScalarUDFImpl for Function {
     }
 
     fn return_type(&self, inputs: &[DataType]) -> Result<DataType> {
-        Ok(match (self.kind, inputs) {
-            (kind, [input]) if kind.keeps(input) => input.clone(),
-            (Scalar::Number | Scalar::Seconds, _) => DataType::Float64,
-            (Scalar::SortKey, _) => DataType::Binary,
-            (Scalar::JsonGet | Scalar::RegexpExtract, _) => DataType::Utf8,
-            (Scalar::RegexpLike | Scalar::Logql, _) => DataType::Boolean,
-        })
-    }
-
-    fn simplify(&self, mut arguments: Vec<Expr>, context: &SimplifyContext) -> Result<ExprSimplifyResult> {
-        Ok(match arguments.as_slice() {
-            [only] if self.kind.keeps(&context.get_data_type(only)?) => {
-                ExprSimplifyResult::Simplified(arguments.remove(0))
+        Ok(match self.kind {
+            Scalar::Text | Scalar::Identity => DataType::Utf8,
+            Scalar::Float | Scalar::ExactFloat => DataType::Float64,
+            Scalar::Integer | Scalar::Position | Scalar::Compare => DataType::Int64,
+            Scalar::Arithmetic(_) if inputs.iter().all(DataType::is_integer) => DataType::Int64,
+            Scalar::Number | Scalar::Unrank | Scalar::Greatest | Scalar::Least | Scalar::Arithmetic(_) => {
+                COMPUTED
             }
-            _ => ExprSimplifyResult::Original(arguments),
+            Scalar::Dynamic | Scalar::JsonGet | Scalar::RegexpExtract => FIELD,
+            Scalar::Time => TIME,
+            Scalar::SortKey | Scalar::Rank => DataType::BinaryView,
+            Scalar::Elapsed => DataType::Duration(TimeUnit::Nanosecond),
+            Scalar::Scale => DataType::Interval(IntervalUnit::MonthDayNano),
+            Scalar::IsIn | Scalar::RegexpLike | Scalar::Logql => DataType::Boolean,
         })
     }
 
     fn invoke_with_args(&self, call: ScalarFunctionArgs) -> Result<ColumnarValue> {
-        let first = call.args[0].to_array(call.number_rows)?;
-        if self.kind.keeps(first.data_type()) {
-            return Ok(ColumnarValue::Array(first));
-        }
-        if self.kind == Scalar::Seconds {
-            return Ok(ColumnarValue::Array(to_seconds(&first)?));
-        }
-        if self.kind == Scalar::Number && !is_text(first.data_type()) {
-            return Ok(ColumnarValue::Array(cast(&first, &DataType::Float64)?));
-        }
-        let texts = cast(&first, &DataType::Utf8)?;
-        let texts = texts.as_string::<i32>().iter();
-        let result: ArrayRef = match self.kind {
-            Scalar::Number | Scalar::Seconds => {
-                Arc::new(texts.map(|text| parse_number(text?)).collect::<Float64Array>())
+        let rows = call.number_rows;
+        let read = |arguments: &[ColumnarValue]| -> Result<Vec<Values>> {
+            arguments.iter().map(|argument| Values::of_argument(argument, rows)).collect()
+        };
+        let result = match (self.kind, call.args.as_slice()) {
+            (Scalar::Unrank, [ranks]) => compare::unrank(&ranks.to_array(rows)?),
+            (Scalar::Scale, [lengths, factors]) => {
+                scale_interval(&lengths.to_array(rows)?, &Values::of_argument(factors, rows)?)?
             }
-            Scalar::SortKey => Arc::new(texts.map(|text| text.map(sort_key)).collect::<BinaryArray>()),
-            Scalar::JsonGet => {
-                let keys = cast(&call.args[1].to_array(call.number_rows)?, &DataType::Utf8)?;
-                let members = texts.zip(keys.as_string::<i32>()).map(|(text, key)| json_member(text?, key?));
-                Arc::new(members.collect::<StringArray>())
-            }
-            Scalar::RegexpLike => {
-                let regex = Regex::new(constant_text(&call.args[1])?, Flavor::Search).map_err(to_error)?;
-                Arc::new(texts.map(|text| Some(regex.is_match(text?.as_bytes()))).collect::<BooleanArray>())
-            }
-            Scalar::RegexpExtract => {
-                let regex =
-                    Regex::with_groups(constant_text(&call.args[1])?, Flavor::Search).map_err(to_error)?;
-                Arc::new(texts.map(|text| regex.extract(text?)).collect::<StringArray>())
-            }
-            Scalar::Logql => {
-                return Err(to_error(
-                    "logql() must be a condition on the table logs, joined to others by AND",
-                ));
-            }
+            (_, arguments) => self.invoke(&read(arguments)?, call.return_type())?,
         };
         Ok(ColumnarValue::Array(result))
     }
 }
 
-pub(crate) fn to_seconds(durations: &ArrayRef) -> Result<ArrayRef> {
-    let nanos = cast(&cast(durations, &DataType::Duration(TimeUnit::Nanosecond))?, &DataType::Int64)?;
-    Ok(Arc::new(nanos.as_primitive::<Int64Type>().unary::<_, Float64Type>(|nanos| nanos as f64 / 1e9)))
-}
-
-fn sort_key(text: &str) -> Vec<u8> {
-    let Some(number) = parse_number(text) else { return [&[1], text.as_bytes()].concat() };
-    // The bits of positive numbers ascend with their values, and those of negative ones descend.
-    let bits = if number < 0.0 { !number.to_bits() } else { number.to_bits() | 1 << 63 };
-    [&[0][..], &bits.to_be_bytes(), text.as_bytes()].concat()
-}
-
-/// The member of an object, or the element of an array. Numbers keep their digits.
-fn json_member(text: &str, key: &str) -> Option<String> {
-    let (open, mut rest) =
-        text.trim_start().split_at_checked(1).filter(|(open, _)| matches!(*open, "{" | "["))?;
-    for index in 0_usize.. {
-        let mut is_wanted = key.parse() == Ok(index);
-        if open == "{" {
-            is_wanted = split_value(&mut rest)?.0.as_str() == Some(key);
-            rest = rest.trim_start().strip_prefix(':')?;
+impl Function {
+    fn invoke(&self, arguments: &[Values], result_type: &DataType) -> Result<ArrayRef> {
+        if let (Some(connection), [values]) = (&self.connection, arguments) {
+            let is_order = matches!(self.kind, Scalar::SortKey | Scalar::Rank);
+            let warning =
+                if is_order { compare::order_warning(values) } else { convert::number_warning(values) };
+            warning.map_or(Ok(()), |text| connection.warn(text))?;
         }
-        match split_value(&mut rest)? {
-            (Value::String(text), _) if is_wanted => return Some(text),
-            (value, written) if is_wanted && !value.is_null() => return Some(written.to_owned()),
-            _ => rest = rest.trim_start().strip_prefix(',')?,
-        }
+        Ok(match (self.kind, arguments) {
+            (Scalar::Text, [values]) => convert::to_texts(values),
+            (Scalar::Number, [values]) => encode_numbers(values.iter().map(|value| value?.to_number())),
+            (Scalar::Float, [values]) => convert::to_floats(values),
+            (Scalar::ExactFloat, [values]) => convert::to_exact_floats(values)?,
+            (Scalar::Integer, [values]) => convert::to_integers(values),
+            (Scalar::Position, [values]) => convert::to_positions(values)?,
+            (Scalar::Time, [values]) => convert::to_times(values)?,
+            (Scalar::Dynamic, [values]) => encode_values::<i32>(values.iter()),
+            (Scalar::IsIn, [values, list @ ..]) => compare::is_in(values, list),
+            (Scalar::Compare, [left, right]) => compare::compare_all(left, right),
+            (Scalar::Identity, [values]) => compare::identities(values),
+            (Scalar::SortKey, [values]) => compare::sort_keys(values),
+            (Scalar::Rank, [values]) => compare::rank(values),
+            (Scalar::Greatest, [first, others @ ..]) => compare::greatest(first, others),
+            (Scalar::Least, [first, others @ ..]) => compare::least(first, others),
+            (Scalar::Arithmetic(op), [left, right]) => calculate(op, left, right, result_type)?,
+            (Scalar::Elapsed, [end, start]) => elapsed(end, start)?,
+            (Scalar::JsonGet, [texts, keys]) => text::json_get(texts, keys),
+            (Scalar::RegexpLike, [texts, regex]) => text::regexp_like(texts, regex)?,
+            (Scalar::RegexpExtract, [texts, regex]) => text::regexp_extract(texts, regex)?,
+            (Scalar::Logql, _) => {
+                return exec_err!("logql() must be a condition on the table logs, joined to others by AND");
+            }
+            _ => return exec_err!("{} has the wrong number of arguments", self.name()),
+        })
     }
-    None
 }
 
-/// Takes a JSON value from the start of a text. Also returns it as it is written.
-fn split_value<'t>(rest: &mut &'t str) -> Option<(Value, &'t str)> {
-    let mut values = serde_json::Deserializer::from_str(rest).into_iter();
-    let value = values.next()?.ok()?;
-    let (written, behind) = rest.split_at(values.byte_offset());
-    *rest = behind;
-    Some((value, written.trim_start()))
-}
-
-fn constant_text(value: &ColumnarValue) -> Result<&str> {
-    let text = if let ColumnarValue::Scalar(scalar) = value { scalar.try_as_str().flatten() } else { None };
-    text.ok_or_else(|| to_error("a regular expression must be a constant text"))
-}
-
-fn to_error(text: impl ToString) -> DataFusionError {
-    DataFusionError::Execution(text.to_string())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn members_keep_their_text() {
-        let members = [
-            (r#"{"0":1, "a": 1.10}"#, "a"),
-            (r#"[null, "\n" ,12345678901234567890123]"#, "2"),
-            (r#"["\n"]"#, "0"),
-            ("[1]", "1"),
-        ];
-        let members = members.map(|(text, key)| json_member(text, key));
-        assert_eq!(
-            members.each_ref().map(Option::as_deref),
-            [Some("1.10"), Some("12345678901234567890123"), Some("\n"), None]
-        );
+/// Warnings do not change the result.
+impl PartialEq for Function {
+    fn eq(&self, other: &Self) -> bool {
+        self.kind == other.kind
     }
+}
 
-    #[test]
-    fn numbers_sort_by_value_and_before_texts() {
-        let sorted = [
-            "-1e3",
-            "-2",
-            "-0",
-            "0",
-            "0.5",
-            "9",
-            "10",
-            "9007199254740992",
-            "9007199254740993",
-            "",
-            "10a",
-            "NaN",
-            "a",
-        ];
-        assert!(sorted.map(sort_key).is_sorted_by(|left, right| left < right));
+impl Eq for Function {}
+
+impl Hash for Function {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.kind.hash(state);
     }
 }

@@ -1,14 +1,14 @@
 //! Recognises the predicates that queriers can decide exactly.
 
-use datafusion::arrow::datatypes::DataType;
 use datafusion::common::ScalarValue;
 use datafusion::logical_expr::{BinaryExpr, Expr, Operator};
-use larch_proto::sql::{Condition, NumberRange};
+use larch_proto::sql::{Bound, Condition};
+use larch_values::{Number, Value};
 
 use super::chain::column_name;
-use super::operands::literal_text;
 use crate::columns::TIMESTAMP;
-use crate::functions::Scalar;
+use crate::functions::{Class, Scalar, Values};
+use crate::typing::literal_text;
 
 /// A time range: its start, inclusive, and its end, exclusive.
 pub(super) struct TimeBounds(pub(super) Option<i64>, pub(super) Option<i64>);
@@ -17,7 +17,8 @@ pub(super) fn time_bounds(predicate: &Expr) -> Option<TimeBounds> {
     let (value, op, ScalarValue::TimestampNanosecond(Some(time), None)) = comparison(predicate)? else {
         return None;
     };
-    let (time, next) = (Some(*time), Some(time.saturating_add(1)));
+    let next = Some(time.saturating_add(1));
+    let time = Some(*time);
     match op {
         _ if column_name(value) != Some(TIMESTAMP) => None,
         Operator::Gt => Some(TimeBounds(next, None)),
@@ -33,70 +34,53 @@ pub(super) fn time_bounds(predicate: &Expr) -> Option<TimeBounds> {
 pub(super) fn condition(predicate: &Expr) -> Option<(&str, Condition)> {
     let nothing = Condition::default();
     match predicate {
-        Expr::IsNull(value) => Some((text_column(value)?, Condition { passes_null: true, ..nothing })),
+        Expr::IsNull(value) => Some((field_column(value)?, Condition { passes_null: true, ..nothing })),
         Expr::IsNotNull(value) => match number_column(value) {
-            Some(name) => Some((
-                name,
-                Condition { ranges: vec![NumberRange { min: f64::MIN, max: f64::MAX }], ..nothing },
-            )),
-            None => Some((text_column(value)?, Condition { is_negated: true, ..nothing })),
+            Some(name) => {
+                let value = Value::Number(Number::Integer(0)).to_bytes().into();
+                let any_number = Bound { value, less: true, equal: true, greater: true };
+                Some((name, Condition { bounds: vec![any_number], ..nothing }))
+            }
+            None => Some((field_column(value)?, Condition { is_negated: true, ..nothing })),
         },
         Expr::Not(inner) => {
-            // A text that is no number fails both a comparison and its negation.
-            let (name, inner) =
-                condition(inner).filter(|(_, inner)| inner.ranges.is_empty() && !inner.passes_null)?;
-            let is_negated = !inner.is_negated;
-            (!inner.texts.is_empty() || !inner.regexes.is_empty())
-                .then_some((name, Condition { is_negated, ..inner }))
+            let (name, inner) = of_call(inner)?;
+            Some((name, Condition { is_negated: true, ..inner }))
         }
         Expr::BinaryExpr(BinaryExpr { left, op: Operator::Or, right }) => {
             either(condition(left)?, condition(right)?)
         }
-        Expr::InList(list) => {
-            if let Some(name) = number_column(&list.expr).filter(|_| !list.negated) {
-                let numbers = list
-                    .list
-                    .iter()
-                    .map(|one| if let Expr::Literal(value, _) = one { number(value) } else { None });
-                let ranges = numbers
-                    .map(|one| one.map(|one| NumberRange { min: one, max: one }))
-                    .collect::<Option<_>>()?;
-                return Some((name, Condition { ranges, ..nothing }));
-            }
-            let texts =
-                list.list.iter().map(|one| literal_text(one).map(str::to_owned)).collect::<Option<_>>()?;
-            Some((text_column(&list.expr)?, Condition { texts, is_negated: list.negated, ..nothing }))
-        }
-        Expr::ScalarFunction(_) => {
-            let [value, regex] = Scalar::RegexpLike.arguments(predicate)? else { return None };
-            Some((
-                text_column(value)?,
-                Condition { regexes: vec![literal_text(regex)?.to_owned()], ..nothing },
-            ))
-        }
+        Expr::ScalarFunction(_) => of_call(predicate),
         _ => {
-            let (value, op, literal) = comparison(predicate)?;
-            if let Some(name) = number_column(value) {
-                return Some((name, Condition { ranges: ranges(op, number(literal)?)?, ..nothing }));
-            }
-            let (texts, is_negated) = (vec![literal.try_as_str()??.to_owned()], op == Operator::NotEq);
-            (is_negated || op == Operator::Eq)
-                .then_some((text_column(value)?, Condition { texts, is_negated, ..nothing }))
+            let (name, bound) = bound(predicate)?;
+            Some((name, Condition { bounds: vec![bound], ..nothing }))
         }
     }
 }
 
-/// The column in `number(x)`, also with a cast to the type that it has already.
+/// The column in `number(x)` or `float(x)`.
 pub(super) fn number_column(expr: &Expr) -> Option<&str> {
-    match expr {
-        Expr::TryCast(cast) if *cast.field.data_type() == DataType::Float64 => number_column(&cast.expr),
-        Expr::Cast(cast) if *cast.field.data_type() == DataType::Float64 => number_column(&cast.expr),
-        _ => text_column(Scalar::Number.arguments(expr)?.first()?),
-    }
+    field_column(Scalar::Number.arguments(expr).or(Scalar::Float.arguments(expr))?.first()?)
 }
 
-pub(super) fn text_column(expr: &Expr) -> Option<&str> {
+pub(super) fn field_column(expr: &Expr) -> Option<&str> {
     column_name(expr).filter(|name| *name != TIMESTAMP)
+}
+
+fn of_call(call: &Expr) -> Option<(&str, Condition)> {
+    let mut condition = Condition::default();
+    if let Some([value, regex]) = Scalar::RegexpLike.arguments(call) {
+        condition.regexes.push(literal_text(regex)?.to_owned());
+        return Some((field_column(value)?, condition));
+    }
+    let (value, list) = Scalar::IsIn.arguments(call)?.split_first()?;
+    for member in list {
+        match literal_text(member) {
+            Some(text) => condition.texts.push(text.to_owned()),
+            None => condition.values.push(encode(member.as_literal()?)?.into()),
+        }
+    }
+    Some((field_column(value)?, condition))
 }
 
 fn either<'p>(
@@ -108,9 +92,35 @@ fn either<'p>(
     }
     all.texts.extend(more.texts);
     all.regexes.extend(more.regexes);
-    all.ranges.extend(more.ranges);
+    all.values.extend(more.values);
+    all.bounds.extend(more.bounds);
     all.passes_null |= more.passes_null;
     Some((name, all))
+}
+
+/// For `compare(x, 5) > 0` and `float(x) > 5`.
+fn bound(predicate: &Expr) -> Option<(&str, Bound)> {
+    let (operand, op, literal) = comparison(predicate)?;
+    let (name, value) = match (Scalar::Compare.arguments(operand), literal) {
+        (Some([field, other]), ScalarValue::Int64(Some(0))) => {
+            let other = other.as_literal()?;
+            let converted = number_column(field).filter(|_| Class::of(&other.data_type()).is_number());
+            (converted.or(field_column(field))?, other)
+        }
+        // Beyond this size, different integers have the same float.
+        (None, ScalarValue::Float64(Some(float))) if float.abs() < 1e15 => (number_column(operand)?, literal),
+        _ => return None,
+    };
+    let [less, equal, greater] = match op {
+        Operator::Eq => [false, true, false],
+        Operator::NotEq => [true, false, true],
+        Operator::Lt => [true, false, false],
+        Operator::LtEq => [true, true, false],
+        Operator::Gt => [false, false, true],
+        Operator::GtEq => [false, true, true],
+        _ => return None,
+    };
+    Some((name, Bound { value: encode(value)?.into(), less, equal, greater }))
 }
 
 /// With the literal on the right.
@@ -123,21 +133,7 @@ fn comparison(predicate: &Expr) -> Option<(&Expr, Operator, &ScalarValue)> {
     }
 }
 
-/// Arrow has its own order for NaN and -0.
-fn number(literal: &ScalarValue) -> Option<f64> {
-    let ScalarValue::Float64(Some(number)) = *literal else { return None };
-    (number.is_finite() && number.to_bits() != (-0.0_f64).to_bits()).then_some(number)
-}
-
-fn ranges(op: Operator, number: f64) -> Option<Vec<NumberRange>> {
-    let (from, to) = (|min| NumberRange { min, max: f64::MAX }, |max| NumberRange { min: f64::MIN, max });
-    Some(match op {
-        Operator::Eq => vec![NumberRange { min: number, max: number }],
-        Operator::NotEq => vec![to(number.next_down()), from(number.next_up())],
-        Operator::Lt => vec![to(number.next_down())],
-        Operator::LtEq => vec![to(number)],
-        Operator::Gt => vec![from(number.next_up())],
-        Operator::GtEq => vec![from(number)],
-        _ => return None,
-    })
+/// `None` for NULL.
+fn encode(literal: &ScalarValue) -> Option<Vec<u8>> {
+    Some(Values::of_array(&literal.to_array().ok()?).ok()?.get(0)?.to_bytes())
 }

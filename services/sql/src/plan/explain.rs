@@ -2,9 +2,10 @@
 
 use datafusion::logical_expr::LogicalPlan;
 use larch_proto::sql::{
-    Condition, MeasureKind, NumberRange, Scan, SourceKind, TableColumn, TableQuestion, TimeOrder,
+    Bound, Condition, MeasureKind, Scan, SourceKind, TableColumn, TableQuestion, TimeOrder,
 };
 use larch_types::{Span, Timestamp};
+use larch_values::Value;
 
 use crate::scan::measure_name;
 
@@ -65,8 +66,8 @@ fn describe(scan: &Scan, question: &TableQuestion) -> Vec<String> {
             MeasureKind::Values | MeasureKind::Unspecified => "count of values",
             MeasureKind::Numbers => "count of numbers",
             MeasureKind::Sum => "sum",
-            MeasureKind::Min => "minimum",
-            MeasureKind::Max => "maximum",
+            MeasureKind::Min | MeasureKind::First => "minimum",
+            MeasureKind::Max | MeasureKind::Last => "maximum",
         };
         steps.push(format!("with {}: the {kind} of {}", measure_name(index), name(measure.column)));
     }
@@ -87,17 +88,31 @@ fn column_name(scan: &Scan, question: &TableQuestion, column: usize) -> String {
 }
 
 fn describe_condition(condition: &Condition) -> String {
-    let range = |NumberRange { min, max }: &NumberRange| match (*min == f64::MIN, *max == f64::MAX) {
-        (true, true) => "a number".to_owned(),
-        (true, false) if max.next_up().fract() == 0.0 => format!("< {}", max.next_up()),
-        (true, false) => format!("<= {max}"),
-        (false, true) if min.next_down().fract() == 0.0 => format!("> {}", min.next_down()),
-        (false, true) => format!(">= {min}"),
-        (false, false) => min.to_string(),
-    };
     let mut any: Vec<String> = condition.texts.iter().map(|text| format!("'{text}'")).collect();
     any.extend(condition.regexes.iter().map(|regex| format!("~ '{regex}'")));
-    any.extend(condition.ranges.iter().map(range));
+    any.extend(condition.values.iter().map(|value| describe_value(value)));
+    any.extend(condition.bounds.iter().map(describe_bound));
     any.extend((condition.passes_null || any.is_empty()).then(|| "NULL".to_owned()));
     format!("{} {}", if condition.is_negated { "is not" } else { "is" }, any.join(" or "))
+}
+
+fn describe_bound(bound: &Bound) -> String {
+    let op = match [bound.less, bound.equal, bound.greater] {
+        [true, true, true] => return "a number".to_owned(),
+        [true, true, false] => "<= ",
+        [true, false, true] => "<> ",
+        [true, false, false] => "< ",
+        [false, true, true] => ">= ",
+        [false, false, true] => "> ",
+        [false, _, false] => "",
+    };
+    format!("{op}{}", describe_value(&bound.value))
+}
+
+fn describe_value(bytes: &[u8]) -> String {
+    match Value::decode(bytes) {
+        Some(Value::Text(text)) => format!("'{text}'"),
+        Some(other) => other.to_text().into_owned(),
+        None => "NULL".to_owned(),
+    }
 }

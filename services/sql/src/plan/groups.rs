@@ -1,7 +1,7 @@
 //! Rewrites aggregates of rows into aggregates of the groups that queriers return.
 //!
 //! ```text
-//! avg(number(ms))                    sum(#sum of ms) / sum(#numbers of ms)
+//! avg(float(ms))                     sum(float(#sum of ms)) / sum(#numbers of ms)
 //! count(CASE WHEN a = 'x' THEN 1)    sum(CASE WHEN a = 'x' THEN #rows), and `a` becomes a key
 //! ```
 //!
@@ -11,9 +11,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::DataType;
-use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion};
+use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
 use datafusion::common::{DFSchema, ScalarValue};
-use datafusion::functions_aggregate::min_max::{max_udaf, min_udaf};
 use datafusion::functions_aggregate::sum::sum_udaf;
 use datafusion::logical_expr::expr::{AggregateFunction, Case};
 use datafusion::logical_expr::{AggregateUDF, Expr, ExprSchemable, cast, lit};
@@ -21,10 +20,11 @@ use larch_proto::sql::MeasureKind;
 use larch_types::Span;
 
 use super::chain::{column, column_name};
-use super::conditions::{number_column, text_column};
-use super::operands::literal_text;
-use crate::columns::TIMESTAMP;
+use super::conditions::{field_column, number_column};
+use crate::columns::{COMPUTED, TIMESTAMP};
+use crate::functions::{Arithmetic, Scalar, exact_sum};
 use crate::scan::{LAST_TIME, ROWS, measure_name};
+use crate::typing::literal_text;
 
 /// Aggregates whose result does not change if a value is repeated.
 const OF_DISTINCT_VALUES: [&str; 5] = ["min", "max", "bool_and", "bool_or", "approx_distinct"];
@@ -48,7 +48,7 @@ impl Groups {
                 self.step_ns = greatest_common_divisor(self.step_ns, step);
                 return Ok(TreeNodeRecursion::Jump);
             }
-            self.keys.extend(text_column(expr).map(str::to_owned));
+            self.keys.extend(field_column(expr).map(str::to_owned));
             let is_refused = column_name(expr) == Some(TIMESTAMP) || matches!(expr, Expr::GroupingSet(_));
             Ok(if is_refused { TreeNodeRecursion::Stop } else { TreeNodeRecursion::Continue })
         };
@@ -64,11 +64,14 @@ impl Groups {
         }
         let filter = params.filter.as_deref();
         filter.map_or(Some(()), |filter| self.add_keys(filter))?;
-        match (func.name(), number_column(value), column_name(value) == Some(TIMESTAMP)) {
-            ("min", Some(name), _) => Some(self.add_measure(min_udaf(), MeasureKind::Min, name, filter)),
-            ("max", Some(name), _) => Some(self.add_measure(max_udaf(), MeasureKind::Max, name, filter)),
-            ("min", _, true) => Some(self.add(min_udaf(), column(TIMESTAMP), filter)),
-            ("max", _, true) => Some(self.add(max_udaf(), column(LAST_TIME), filter)),
+        let is_least = func.name() == "min";
+        match (func.name(), extreme_measure(value, is_least), column_name(value) == Some(TIMESTAMP)) {
+            ("min" | "max", Some((kind, name)), _) => {
+                let extremes = with_column(value, &self.measure(kind, name))?;
+                Some(self.add(Arc::clone(func), extremes, filter))
+            }
+            ("min", _, true) => Some(self.add(Arc::clone(func), column(TIMESTAMP), filter)),
+            ("max", _, true) => Some(self.add(Arc::clone(func), column(LAST_TIME), filter)),
             (name, ..) if params.distinct || OF_DISTINCT_VALUES.contains(&name) => {
                 self.add_keys(value)?;
                 Some(self.add_named(expr.clone()))
@@ -77,7 +80,7 @@ impl Groups {
                 let count = self.add_count(value, filter)?;
                 Some(choose(count.clone().is_not_null(), count, Some(lit(0_i64))))
             }
-            ("sum", ..) => self.add_sum(value, filter, table),
+            ("sum" | "exact_sum", ..) => self.add_sum(value, filter, table),
             ("avg", ..) if value.get_type(table).ok()? == DataType::Float64 => Some(
                 self.add_sum(value, filter, table)? / cast(self.add_count(value, filter)?, DataType::Float64),
             ),
@@ -88,10 +91,10 @@ impl Groups {
     /// It may be NULL instead of 0.
     fn add_count(&mut self, value: &Expr, filter: Option<&Expr>) -> Option<Expr> {
         if let Some(name) = number_column(value) {
-            return Some(self.add_measure(sum_udaf(), MeasureKind::Numbers, name, filter));
+            return Some(self.add_counts(MeasureKind::Numbers, name, filter));
         }
-        if let Some(name) = text_column(value) {
-            return Some(self.add_measure(sum_udaf(), MeasureKind::Values, name, filter));
+        if let Some(name) = field_column(value) {
+            return Some(self.add_counts(MeasureKind::Values, name, filter));
         }
         if matches!(value, Expr::Literal(literal, _) if !literal.is_null()) {
             return Some(self.add(sum_udaf(), column(ROWS), filter));
@@ -101,28 +104,36 @@ impl Groups {
     }
 
     fn add_sum(&mut self, value: &Expr, filter: Option<&Expr>, table: &DFSchema) -> Option<Expr> {
+        let function = match value.get_type(table).ok()? {
+            DataType::Float64 => sum_udaf(),
+            COMPUTED => exact_sum(),
+            _ => return None,
+        };
         if let Some(name) = number_column(value) {
-            return Some(self.add_measure(sum_udaf(), MeasureKind::Sum, name, filter));
+            let sums = with_column(value, &self.measure(MeasureKind::Sum, name))?;
+            return Some(self.add(function, sums, filter));
         }
-        let data_type =
-            value.get_type(table).ok().filter(|one| matches!(one, DataType::Int64 | DataType::Float64))?;
         self.add_keys(value)?;
-        Some(self.add(sum_udaf(), value.clone() * cast(column(ROWS), data_type), filter))
+        let products = match function == exact_sum() {
+            true => Scalar::Arithmetic(Arithmetic::Multiply).call([value.clone(), column(ROWS)]),
+            false => value.clone() * cast(column(ROWS), DataType::Float64),
+        };
+        Some(self.add(function, products, filter))
     }
 
-    fn add_measure(
-        &mut self,
-        function: Arc<AggregateUDF>,
-        kind: MeasureKind,
-        name: &str,
-        filter: Option<&Expr>,
-    ) -> Expr {
+    fn add_counts(&mut self, kind: MeasureKind, name: &str, filter: Option<&Expr>) -> Expr {
+        let counts = Scalar::Integer.call([self.measure(kind, name)]);
+        self.add(sum_udaf(), counts, filter)
+    }
+
+    /// Returns the column in which queriers return it.
+    fn measure(&mut self, kind: MeasureKind, name: &str) -> Expr {
         let measure = (kind, name.to_owned());
         let index = self.measures.iter().position(|known| *known == measure).unwrap_or_else(|| {
             self.measures.push(measure);
             self.measures.len() - 1
         });
-        self.add(function, column(&measure_name(index)), filter)
+        column(&measure_name(index))
     }
 
     fn add(&mut self, function: Arc<AggregateUDF>, value: Expr, filter: Option<&Expr>) -> Expr {
@@ -142,6 +153,23 @@ impl Groups {
         self.aggregates.push(aggregate.alias(&name));
         column(&name)
     }
+}
+
+/// The measure for the argument of `min` or `max`, and its column.
+fn extreme_measure(value: &Expr, is_least: bool) -> Option<(MeasureKind, &str)> {
+    let ranked = Scalar::Rank.arguments(value).and_then(<[Expr]>::first);
+    if let Some(name) = number_column(ranked.unwrap_or(value)) {
+        return Some((if is_least { MeasureKind::Min } else { MeasureKind::Max }, name));
+    }
+    Some((if is_least { MeasureKind::First } else { MeasureKind::Last }, field_column(ranked?)?))
+}
+
+/// Replaces the only column of an expression.
+fn with_column(expr: &Expr, new: &Expr) -> Option<Expr> {
+    let replace = |expr| {
+        Ok(if let Expr::Column(_) = expr { Transformed::yes(new.clone()) } else { Transformed::no(expr) })
+    };
+    Some(expr.clone().transform_up(replace).ok()?.data)
 }
 
 /// If the expression is the same for all times between two multiples of a length since 1970: this length.

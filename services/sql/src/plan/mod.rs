@@ -2,33 +2,31 @@
 
 mod chain;
 mod conditions;
+mod equality;
 mod explain;
 mod groups;
-mod operands;
 mod pushdown;
 
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::{DataType, SchemaRef};
 use datafusion::common::TableReference;
-use datafusion::common::tree_node::{Transformed, TreeNodeRecursion};
+use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::config::ConfigOptions;
 use datafusion::error::Result;
 use datafusion::execution::SessionState;
 use datafusion::logical_expr::builder::LogicalTableSource;
 use datafusion::logical_expr::planner::{ContextProvider, ExprPlanner};
 use datafusion::logical_expr::{
-    AggregateUDF, Distinct, DistinctOn, Expr, ExprSchemable, HigherOrderUDF, LogicalPlan, LogicalPlanBuilder,
-    ScalarUDF, Sort, TableSource, WindowUDF,
+    AggregateUDF, Expr, HigherOrderUDF, LogicalPlan, LogicalPlanBuilder, ScalarUDF, TableSource, WindowUDF,
 };
 use datafusion::sql::planner::SqlToRel;
 use datafusion::sql::sqlparser::ast::{Query, Statement};
 
 use crate::columns::{Columns, unique_name};
-use crate::functions::{Scalar, is_text};
+use crate::connection::Connection;
 
 pub(crate) use explain::explain;
-pub(crate) use operands::Operands;
 pub(crate) use pushdown::Pushdown;
 
 /// All that a statement can refer to. It has no files, table functions or variables.
@@ -43,10 +41,10 @@ pub(crate) fn plan_query(
     query: Box<Query>,
     columns: &Columns,
     max_rows: Option<usize>,
+    connection: &Arc<Connection>,
 ) -> Result<LogicalPlan> {
     let catalog = Catalog { state, logs: columns.schema() };
     let plan = SqlToRel::new(&catalog).sql_statement_to_plan(Statement::Query(query))?;
-    let plan = plan.transform_up_with_subqueries(sort_numbers_by_value)?.data;
     let (mut names, mut shown) = (Vec::<String>::new(), Vec::new());
     for column in plan.schema().columns().into_iter().filter(|column| !columns.is_hidden(&column.name)) {
         let name =
@@ -58,7 +56,8 @@ pub(crate) fn plan_query(
     if max_rows.is_some() {
         plan = plan.limit(0, max_rows)?;
     }
-    let plan = plan.build()?;
+    let plan =
+        plan.build()?.transform_up_with_subqueries(|node| equality::compare_values(node, connection))?.data;
     // Pushdown does the rest for them, and further passes would take as long as a lookup by id.
     if has_one_scan(&plan)? {
         state.config_mut().options_mut().optimizer.max_passes = 1;
@@ -71,25 +70,6 @@ fn has_one_scan(plan: &LogicalPlan) -> Result<bool> {
     let visit =
         |node: &_| Ok(if is_other(node) { TreeNodeRecursion::Stop } else { TreeNodeRecursion::Continue });
     Ok(plan.apply_with_subqueries(visit)? != TreeNodeRecursion::Stop)
-}
-
-fn sort_numbers_by_value(mut plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
-    let (keys, input): (Vec<&mut Expr>, _) = match &mut plan {
-        LogicalPlan::Sort(Sort { expr, input, .. }) => {
-            (expr.iter_mut().map(|key| &mut key.expr).collect(), input)
-        }
-        // Its order must begin with its keys.
-        LogicalPlan::Distinct(Distinct::On(DistinctOn {
-            on_expr, sort_expr: Some(order), input, ..
-        })) => (order.iter_mut().map(|key| &mut key.expr).chain(on_expr).collect(), input),
-        _ => return Ok(Transformed::no(plan)),
-    };
-    for key in keys {
-        if is_text(&key.get_type(input.schema())?) {
-            *key = Scalar::SortKey.function().call(vec![key.clone()]);
-        }
-    }
-    Ok(Transformed::yes(plan))
 }
 
 impl ContextProvider for Catalog<'_> {

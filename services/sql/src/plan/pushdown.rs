@@ -18,11 +18,11 @@ use larch_proto::sql::{
 use super::chain::{Chain, column, column_name, name_like};
 use super::conditions::{TimeBounds, condition, time_bounds};
 use super::groups::Groups;
-use super::operands::literal_text;
 use crate::columns::{Columns, TIMESTAMP, fit_together};
 use crate::connection::Connection;
 use crate::functions::Scalar;
 use crate::scan::scan_table;
+use crate::typing::literal_text;
 
 /// A larger limit would not make pieces smaller than they have to be anyway.
 const MAX_LIMIT: usize = 100_000;
