@@ -12,7 +12,7 @@ use crate::repository::cargo;
 const STOP_BUDGET: Duration = Duration::from_secs(40);
 
 const SETTINGS: &str = "
-auth_enabled: false
+auth_enabled: true
 common: {path_prefix: ./data, replication_factor: 1}
 ingester: {wal: {disk_full_threshold: 0}}
 ";
@@ -35,7 +35,8 @@ pub(crate) fn run(root: &Path, args: &[String]) -> Result<bool, Failure> {
     write(&folder.path.join("larch.yaml"), &format!("{SETTINGS}sql: {{binary: {engine:?}}}\n"))?;
     let mut server = start_larch(&larch, &folder.path, port)?;
     let status = Command::new("python3")
-        .arg(root.join("xtask/src/duckdb_peer.py"))
+        .arg("-B")
+        .arg(root.join("xtask/src/duckdb/peer.py"))
         .arg(format!("127.0.0.1:{port}"))
         .current_dir(&folder.path)
         .status();

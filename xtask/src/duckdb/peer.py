@@ -1,13 +1,15 @@
 """Asks Larch and DuckDB the same statements about the same rows, and reads the files of Larch (`pip install duckdb pyarrow`).
 
-usage: python3 duckdb_peer.py HOST:PORT
+usage: python3 peer.py HOST:PORT
 
-It pushes the rows first, and writes its files into the current directory.
+It pushes the rows first, and writes its files into the current directory. LARCH_DUCKDB_SEED chooses other generated
+statements, and LARCH_DUCKDB_STATEMENTS their number.
 """
 
 import datetime
+import functools
 import json
-import math
+import os
 import pathlib
 import random
 import sys
@@ -20,9 +22,11 @@ import duckdb
 import pyarrow
 import pyarrow.parquet
 
+from generated import compare_generated, difference
+
 ROWS = 20_000
 
-# DuckDB gets typed columns. Larch has only text, so a statement casts the numbers that it returns unchanged.
+# Larch shows a field as text, so a statement casts the numbers that it returns unchanged.
 STATEMENTS = [
     "SELECT count(*), count(route), count(took), count(DISTINCT account), sum(took), avg(took), min(took), max(took) FROM logs",
     "SELECT route, level, count(*) FROM logs GROUP BY route, level",
@@ -61,14 +65,14 @@ STATEMENTS = [
 EXPORT = "SELECT timestamp, account, route, CAST(status AS int) AS status, CAST(took AS double) AS took, cached = true AS cached FROM logs"
 
 
-def call(address, path, body, content_type):
-    request = urllib.request.Request(f"http://{address}{path}", body.encode(), {"Content-Type": content_type})
+def call(address, path, body, content_type, tenant="fixed"):
+    request = urllib.request.Request(f"http://{address}{path}", body.encode(), {"Content-Type": content_type, "X-Scope-OrgID": tenant})
     return urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=120).read()
 
 
-def ask(address, statement, form):
+def ask(address, statement, form, tenant="fixed"):
     body = urllib.parse.urlencode({"query": statement, "format": form})
-    return call(address, "/larch/api/v1/sql", body, "application/x-www-form-urlencoded")
+    return call(address, "/larch/api/v1/sql", body, "application/x-www-form-urlencoded", tenant)
 
 
 def generate():
@@ -118,21 +122,6 @@ def rows_of_json(answer):
     return [tuple(None if value is None else reader(value) for reader, value in zip(readers, row)) for row in data["rows"]]
 
 
-def difference(got, wanted, is_sorted):
-    def key(row):
-        return [f"{value:.6g}" if isinstance(value, float) else repr(value) for value in row]
-
-    def is_same(a, b):
-        return math.isclose(a, b, rel_tol=1e-9) if isinstance(a, float) and isinstance(b, float) else a == b
-
-    if not wanted or len(got) != len(wanted):
-        return f"{len(got)} rows for {len(wanted)}"
-    if not is_sorted:
-        got, wanted = sorted(got, key=key), sorted(wanted, key=key)
-    pairs = (pair for pair in zip(got, wanted) if len(pair[0]) != len(pair[1]) or not all(map(is_same, *pair)))
-    return next((f"{a}, not {b}" for a, b in pairs), None)
-
-
 def main(address):
     rows = generate()
     push(address, rows[: ROWS // 2])
@@ -150,7 +139,8 @@ def main(address):
     def check(name, statement, read):
         is_sorted = "ORDER BY" in statement.rsplit(")", 1)[-1]
         try:
-            problem = difference(read(), rows_of(query(statement)), is_sorted)
+            wanted = rows_of(query(statement))
+            problem = difference(read(), wanted, is_sorted) if wanted else "DuckDB has no rows"
         except urllib.error.HTTPError as error:
             problem = f"{error.code} {error.read().decode()}"
         if problem:
@@ -166,9 +156,15 @@ def main(address):
     for form in ["csv", "jsonl"]:
         typed = f"SELECT * REPLACE (CAST(timestamp AS timestamptz) AS timestamp) FROM 'export.{form}'"
         check(f"{form} in DuckDB", EXPORT, lambda: rows_of(query(typed)))
+    seed = int(os.environ.get("LARCH_DUCKDB_SEED", 1))
+    count = int(os.environ.get("LARCH_DUCKDB_STATEMENTS", 2000))
+    typed = [functools.partial(function, address, tenant=f"typed-{seed}") for function in (call, ask)]
+    more_failures, summary = compare_generated(*typed, seed, count)
+    failures += more_failures
+    print(summary)
     if failures:
-        sys.exit("\n".join(failures))
-    print(f"ok: {len(STATEMENTS)} statements agree with DuckDB {duckdb.__version__}; it and pyarrow read our files")
+        sys.exit("\n".join(failures + [f"{len(failures)} failures"]))
+    print(f"ok: {len(STATEMENTS)} other statements agree with DuckDB {duckdb.__version__}; it and pyarrow read our files")
 
 
 if __name__ == "__main__":
