@@ -9,6 +9,9 @@
 
 use std::borrow::Cow;
 use std::cmp::Ordering;
+use std::hash::BuildHasher;
+
+use foldhash::fast::FixedState;
 
 use crate::number::Number;
 use crate::time::Time;
@@ -20,7 +23,7 @@ const MIN_INDEXED_DIGITS: usize = 7;
 /// Rounder numbers have too many spellings with an exponent.
 const MIN_SIGNIFICANT_DIGITS: usize = 5;
 
-/// The place of a value in `ORDER BY`, `min` and `max`.
+/// The place of a value in `ORDER BY`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Rank<'t> {
     Boolean(bool),
@@ -31,8 +34,7 @@ pub enum Rank<'t> {
 
 impl<'t> Rank<'t> {
     /// The size of an encoded rank, unless it is a text.
-    const BYTES: usize = 1 + 8 + 16;
-    const TEXT: u8 = 3;
+    pub(crate) const BYTES: usize = 1 + 8 + 16;
 
     pub fn of(value: Value<'t>) -> Self {
         let time_or_text = |text| Time::parse(text).map_or(Self::Text(text), Self::Time);
@@ -52,11 +54,11 @@ impl<'t> Rank<'t> {
     /// Appends bytes that sort as ranks do.
     pub fn encode(self, out: &mut Vec<u8>) {
         let (class, (high, low)) = match self {
-            Self::Boolean(truth) => (0, (truth.into(), 0)),
-            Self::Number(number) => (1, number.sort_key()),
-            Self::Time(time) => (2, (0, time.0)),
+            Self::Boolean(truth) => (1, (truth.into(), 0)),
+            Self::Number(number) => (2, number.sort_key()),
+            Self::Time(time) => (3, (0, time.0)),
             Self::Text(text) => {
-                out.push(Self::TEXT);
+                out.push(4);
                 out.extend_from_slice(text.as_bytes());
                 return;
             }
@@ -65,57 +67,57 @@ impl<'t> Rank<'t> {
         out.extend(high.to_be_bytes());
         out.extend((low ^ i128::MIN).to_be_bytes());
     }
-
-    /// Appends the rank of a value, and enough to get the value back. Of equal values, the same one is always the least.
-    pub fn encode_with_value(value: Value<'t>, out: &mut Vec<u8>) {
-        let rank = Self::of(value);
-        rank.encode(out);
-        if !matches!(rank, Self::Text(_)) {
-            value.encode(out);
-        }
-    }
-
-    /// The reverse of [`Rank::encode_with_value`].
-    pub fn decode_value(bytes: &'t [u8]) -> Option<Value<'t>> {
-        match bytes {
-            [Self::TEXT, text @ ..] => Value::decode(text),
-            _ => Value::decode(bytes.get(Self::BYTES..)?),
-        }
-    }
 }
 
-/// For `<` and `>`. `None` if one value is computed, and the other does not convert to its type.
+/// For `<` and `>`. `None` if one value is a number or a boolean and the other does not convert, or likewise for a computed time.
 pub fn compare(left: Value<'_>, right: Value<'_>) -> Option<Ordering> {
+    let as_numbers = || Some(left.to_number()?.cmp(&right.to_number()?));
+    let as_booleans = || Some(left.to_truth()?.cmp(&right.to_truth()?));
+    let as_texts = || left.written().cmp(&right.written());
     match (left, right) {
-        (Value::Number(_), _) | (_, Value::Number(_)) => Some(left.to_number()?.cmp(&right.to_number()?)),
-        (Value::Time(_), _) | (_, Value::Time(_)) => Some(left.to_time()?.cmp(&right.to_time()?)),
-        (Value::Boolean(_), _) | (_, Value::Boolean(_)) => Some(left.to_truth()?.cmp(&right.to_truth()?)),
-        _ => {
-            let ranks = [Rank::of(left), Rank::of(right)];
-            let numbers = match ranks {
-                [Rank::Number(_), Rank::Number(_)] => None,
-                [Rank::Boolean(_), _] | [_, Rank::Boolean(_)] => left.to_truth().zip(right.to_truth()),
-                [Rank::Number(_), _] | [_, Rank::Number(_)] => left.to_number().zip(right.to_number()),
-                _ => None,
-            };
-            Some(numbers.map_or_else(|| ranks[0].cmp(&ranks[1]), |(left, right)| left.cmp(&right)))
+        (Value::Number(_), _) | (_, Value::Number(_)) => return as_numbers(),
+        (Value::Time(_), _) | (_, Value::Time(_)) => return Some(left.to_time()?.cmp(&right.to_time()?)),
+        (Value::Boolean(_), _) | (_, Value::Boolean(_)) => return as_booleans(),
+        _ => {}
+    }
+    match (Rank::of(left), Rank::of(right)) {
+        (Rank::Number(left), Rank::Number(right)) => Some(left.cmp(&right)),
+        (Rank::Time(left), Rank::Time(right)) => Some(left.cmp(&right)),
+        (Rank::Boolean(_), _) | (_, Rank::Boolean(_)) => as_booleans(),
+        // An id in logfmt may happen to have only digits.
+        (Rank::Number(_), _) | (_, Rank::Number(_)) if is_untyped_and_text(left, right) => {
+            as_numbers().or_else(|| Some(as_texts()))
         }
+        (Rank::Number(_), _) | (_, Rank::Number(_)) => as_numbers(),
+        // Also for a time and the beginning of one, such as `2026-03`.
+        _ => Some(as_texts()),
     }
 }
 
-/// For `=` and `IN`. `None` as for [`compare`].
+/// For `=` and `IN`. `None` if one value is computed, and the other does not convert to its type.
 pub fn equals(left: Value<'_>, right: Value<'_>) -> Option<bool> {
-    match (left, right) {
-        (Value::Text(text), Value::Untyped(other)) | (Value::Untyped(other), Value::Text(text)) => {
-            Some(text == other || Time::parse(text).is_some_and(|time| Time::parse(other) == Some(time)))
-        }
-        _ => compare(left, right).map(Ordering::is_eq),
+    let (Some(text), Some(other)) = (left.written(), right.written()) else {
+        return compare(left, right).map(Ordering::is_eq);
+    };
+    if is_untyped_and_text(left, right) {
+        return Some(text == other || Time::parse(text).is_some_and(|time| Time::parse(other) == Some(time)));
     }
+    Some(compare(left, right) == Some(Ordering::Equal))
 }
 
-/// For groups and joins: a text that only equal values share.
+/// Equal values have the same one.
+pub fn equality_hash(value: Value<'_>) -> u64 {
+    let state = FixedState::default();
+    if let Some(number) = value.to_truth() {
+        return state.hash_one(number.sort_key());
+    }
+    value.to_time().map_or_else(|| state.hash_one(value.written()), |time| state.hash_one(time))
+}
+
+/// Values with the same identity form one group.
 ///
-/// An untyped value keeps its spelling, because the label `1.10` may be a version. So it joins a text with that spelling.
+/// Equality cannot serve for that: `"1.1"` and `"1.10"` differ, although each equals the number 1.1. So only times and the
+/// numbers of JSON lose their spelling here.
 pub fn identity(value: Value<'_>) -> Cow<'_, str> {
     if let Some(time) = value.to_time() {
         return time.to_string().into();
@@ -137,7 +139,7 @@ pub fn spellings(text: &str) -> Option<Vec<String>> {
     if value.to_truth().is_none() || matches!(text, "true" | "false") {
         return Some(vec![text.to_owned()]);
     }
-    // `12345670.0` has the word `12345670`. Java prints this float as `1.234567E7`, and C as `1.234567e+07`.
+    // `12345670.0` has the word `12345670`. Java prints this float as `1.234567E7`, and C as `1.234567e+07`, padded to six decimals.
     let significant = text.trim_end_matches('0');
     let is_id = text.len() >= MIN_INDEXED_DIGITS
         && significant.len() >= MIN_SIGNIFICANT_DIGITS
@@ -148,8 +150,12 @@ pub fn spellings(text: &str) -> Option<Vec<String>> {
     Some(vec![
         text.to_owned(),
         format!("{first}.{fraction}E{exponent}"),
-        format!("{first}.{fraction}e+{exponent:02}"),
+        format!("{first}.{fraction:0<6}e+{exponent:02}"),
     ])
+}
+
+const fn is_untyped_and_text(left: Value<'_>, right: Value<'_>) -> bool {
+    matches!((left, right), (Value::Text(_), Value::Untyped(_)) | (Value::Untyped(_), Value::Text(_)))
 }
 
 #[cfg(test)]
@@ -198,9 +204,6 @@ pub(crate) mod tests {
                 assert_eq!(Rank::of(value).cmp(&Rank::of(other)), expected, "{value:?} {other:?}");
                 assert_eq!(encode(value).cmp(&encode(other)), expected, "{value:?} {other:?}");
             }
-            let mut bytes = Vec::new();
-            Rank::encode_with_value(value, &mut bytes);
-            assert_eq!(Rank::decode_value(&bytes).unwrap().to_text(), value.to_text());
         }
     }
 
@@ -217,7 +220,9 @@ pub(crate) mod tests {
             (Json("2"), Value::Boolean(true), Some(Ordering::Greater), Some(false)),
             (Text("05"), five, Some(Ordering::Equal), Some(true)),
             (Text("a"), five, None, None),
-            (Text("a"), Json("5"), Some(Ordering::Greater), Some(false)),
+            (Text("-"), Json("5"), None, Some(false)),
+            (Text("a"), Untyped("5"), Some(Ordering::Greater), Some(false)),
+            (Text("2026-03"), Text("2026-03-10"), Some(Ordering::Less), Some(false)),
         ] {
             assert_eq!((compare(left, right), equals(left, right)), (order, is_equal), "{left:?} {right:?}");
             assert_eq!(compare(right, left), order.map(Ordering::reverse), "{right:?} {left:?}");

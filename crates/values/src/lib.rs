@@ -4,12 +4,14 @@
 //! answer must not depend on which of them does. This crate must never depend on Arrow or DataFusion, which queriers do not link.
 
 mod compare;
+mod extreme;
 mod number;
 mod set;
 mod time;
 mod value;
 
-pub use compare::{Rank, compare, equals, identity, spellings};
+pub use compare::{Rank, compare, equality_hash, equals, identity, spellings};
+pub use extreme::Extreme;
 pub use number::{Number, Sum};
 pub use set::ValueSet;
 pub use time::{Time, is_date};

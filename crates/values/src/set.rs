@@ -1,12 +1,10 @@
 //! The list of `IN`, for many lookups.
 
-use std::hash::BuildHasher;
 use std::mem::discriminant;
 
 use foldhash::HashMap;
-use foldhash::fast::FixedState;
 
-use crate::compare::equals;
+use crate::compare::{equality_hash, equals};
 use crate::value::Value;
 
 #[derive(Debug, Default)]
@@ -23,7 +21,7 @@ impl ValueSet {
         if !decode_all(&self.examples).any(|example| discriminant(&example) == discriminant(&value)) {
             self.examples.push(bytes.clone());
         }
-        let known = self.by_hash.entry(hash(value)).or_default();
+        let known = self.by_hash.entry(equality_hash(value)).or_default();
         if !known.contains(&bytes) {
             known.push(bytes);
         }
@@ -38,7 +36,7 @@ impl ValueSet {
         if self.is_empty() {
             return None;
         }
-        let similar = self.by_hash.get(&hash(value)).map_or(&[][..], Vec::as_slice);
+        let similar = self.by_hash.get(&equality_hash(value)).map_or(&[][..], Vec::as_slice);
         if decode_all(similar).any(|member| equals(value, member) == Some(true)) {
             return Some(true);
         }
@@ -52,14 +50,6 @@ fn decode_all(values: &[Vec<u8>]) -> impl Iterator<Item = Value<'_>> {
 
 fn can_compare(left: Value<'_>, right: Value<'_>) -> bool {
     (left.written().is_some() && right.written().is_some()) || equals(left, right).is_some()
-}
-
-fn hash(value: Value<'_>) -> u64 {
-    let state = FixedState::default();
-    if let Some(number) = value.to_truth() {
-        return state.hash_one(number.sort_key());
-    }
-    value.to_time().map_or_else(|| state.hash_one(value.written()), |time| state.hash_one(time))
 }
 
 #[cfg(test)]

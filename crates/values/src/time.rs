@@ -20,10 +20,14 @@ impl Time {
     /// Reads a date with an optional time and offset, such as `2026-03-04 05:06` or `2026-03-04T05:06:07.89+01:00`. Without an
     /// offset, it is in UTC.
     pub fn parse(text: &str) -> Option<Self> {
-        let bytes = text.as_bytes();
-        if !(DATE_BYTES..=MAX_BYTES).contains(&bytes.len()) || bytes[4] != b'-' || bytes[7] != b'-' {
+        let has_year = matches!(text.as_bytes(), [b'0'..=b'9', _, _, _, b'-' | b'/', b'0'..=b'9', _, _, ..]);
+        if !has_year || text.len() > MAX_BYTES {
             return None;
         }
+        Self::parse_padded(text).or_else(|| Self::parse_padded(&pad(text)))
+    }
+
+    fn parse_padded(text: &str) -> Option<Self> {
         let text = text.strip_suffix(" UTC").unwrap_or(text);
         let text = match text.rsplit_once(' ') {
             Some((time, offset)) if offset.starts_with(['+', '-']) => Cow::Owned([time, offset].concat()),
@@ -49,7 +53,20 @@ impl fmt::Display for Time {
 
 /// Whether the text is a date without a time.
 pub fn is_date(text: &str) -> bool {
-    text.len() == DATE_BYTES && Time::parse(text).is_some()
+    text.len() <= DATE_BYTES && Time::parse(text).is_some()
+}
+
+/// `2026/3/1 6:00` becomes `2026-03-01 06:00`.
+fn pad(text: &str) -> String {
+    let (whole, fraction) = text.split_at(text.find(['.', ',']).unwrap_or(text.len()));
+    let mut padded = String::new();
+    for part in whole.split_inclusive(|character: char| !character.is_ascii_digit()) {
+        if part.bytes().filter(u8::is_ascii_digit).count() == 1 {
+            padded.push('0');
+        }
+        padded.push_str(part);
+    }
+    padded.replace('/', "-") + fraction
 }
 
 #[cfg(test)]
@@ -66,6 +83,7 @@ mod tests {
             ("2026-03-10 07:00:00 +0100", Some("2026-03-10 06:00:00")),
             ("2026-03-10 06:00:00 +0000 UTC", Some("2026-03-10 06:00:00")),
             ("0001-01-01T00:00:00.25Z", Some("0001-01-01 00:00:00.25")),
+            ("2026/3/1 6:00:07.5", Some("2026-03-01 06:00:07.5")),
             ("2026-02-30", None),
             ("2026-03-10 started", None),
             ("2026-03-10T06:00[Asia/Tokyo]", None),

@@ -93,6 +93,18 @@ impl Columns {
         self.insert(format!("`{path}`"), &path, sources)
     }
 
+    /// Returns the column of `@Properties.name`. A property with the name of a standard field is stored with an underscore.
+    pub(crate) fn add_property(&mut self, name: &str) -> String {
+        let renamed = source(SourceKind::Field, &format!("_{name}"));
+        let others =
+            [SourceKind::Field, SourceKind::Metadata, SourceKind::Label].map(|kind| source(kind, name));
+        self.insert(
+            format!("`@Properties.{name}`"),
+            name,
+            renamed.into_iter().chain(others.into_iter().flatten()).collect(),
+        )
+    }
+
     /// Returns the column of a standard field of Seq, or of a member of it. `clef` is its name in a line that was stored as it came.
     pub(crate) fn add_from_seq(&mut self, stored: &str, clef: &str, member: &str) -> String {
         let with_member =

@@ -15,9 +15,8 @@ use parquet::basic::{Compression, ZstdLevel};
 use parquet::file::properties::WriterProperties;
 use serde_json::json;
 
-use crate::columns::COMPUTED;
 use crate::connection::Connection;
-use crate::shown::{convert, shown_schema, type_name};
+use crate::shown::{convert, needs_values, shown_schema, type_name};
 
 /// A browser or a terminal can still show this many rows, and the frontend can hold them.
 pub(crate) const MAX_JSON_ROWS: usize = 10_000;
@@ -48,8 +47,8 @@ pub(crate) fn write_result(
     batches: impl Iterator<Item = Result<RecordBatch>>,
 ) -> Result<u64> {
     let mut batches = batches.fuse();
-    let head = read_head(schema, &mut batches)?;
-    let shown = shown_schema(schema, &head.batches, head.is_complete)?;
+    let head = read_head(schema, format, &mut batches)?;
+    let shown = shown_schema(schema, &head.batches, head.is_complete, format)?;
     let mut rows = 0;
     let batches = head.batches.into_iter().map(Ok).chain(batches);
     let batches = batches.map(|batch| {
@@ -72,9 +71,13 @@ pub(crate) fn write_result(
 }
 
 /// Reads nothing if all types are known.
-fn read_head(schema: &Schema, batches: &mut impl Iterator<Item = Result<RecordBatch>>) -> Result<Head> {
+fn read_head(
+    schema: &Schema,
+    format: Format,
+    batches: &mut impl Iterator<Item = Result<RecordBatch>>,
+) -> Result<Head> {
     let mut head = Head { batches: Vec::new(), is_complete: false };
-    let is_needed = schema.fields().iter().any(|field| *field.data_type() == COMPUTED);
+    let is_needed = schema.fields().iter().any(|field| needs_values(field, format));
     let mut rows = 0;
     let mut bytes = 0;
     while is_needed && rows <= MAX_JSON_ROWS && bytes < HEAD_BYTES && !head.is_complete {

@@ -16,11 +16,16 @@ use crate::columns::COMPUTED;
 use crate::functions::{Class, Values};
 
 /// `head` has the first rows, or all of them.
-pub(crate) fn shown_schema(schema: &Schema, head: &[RecordBatch], is_complete: bool) -> Result<SchemaRef> {
+pub(crate) fn shown_schema(
+    schema: &Schema,
+    head: &[RecordBatch],
+    is_complete: bool,
+    format: Format,
+) -> Result<SchemaRef> {
     let mut fields = Vec::new();
     for (index, field) in schema.fields().iter().enumerate() {
         let shown = match Class::of(field.data_type()) {
-            _ if *field.data_type() == COMPUTED => {
+            _ if needs_values(field, format) => {
                 let columns = head.iter().map(|batch| Values::of_array(batch.column(index)));
                 infer_type(&columns.collect::<Result<Vec<_>>>()?, is_complete)
             }
@@ -33,6 +38,11 @@ pub(crate) fn shown_schema(schema: &Schema, head: &[RecordBatch], is_complete: b
         fields.push(Field::new(field.name(), shown, true));
     }
     Ok(Arc::new(Schema::new(fields)))
+}
+
+/// Whether only its values tell its type. CSV has no types.
+pub(crate) fn needs_values(field: &Field, format: Format) -> bool {
+    *field.data_type() == COMPUTED && format != Format::Csv
 }
 
 /// For the format `json`.
@@ -68,21 +78,31 @@ fn infer_type(columns: &[Values], is_complete: bool) -> DataType {
     let mut integers = Vec::new();
     let mut has_floats = false;
     for value in columns.iter().flat_map(Values::iter).flatten() {
-        match Rank::of(value) {
-            Rank::Number(Number::Integer(integer)) => integers.push(integer),
-            Rank::Number(Number::Float(_)) => has_floats = true,
-            _ => return DataType::Utf8,
+        match shown_number(value) {
+            Some(Number::Integer(integer)) => integers.push(integer),
+            Some(Number::Float(_)) => has_floats = true,
+            None => return DataType::Utf8,
         }
     }
     let has_large = integers.iter().any(|integer| Number::Integer(*integer).is_large_integer());
     // Later rows may have fractions.
-    if has_floats || integers.is_empty() || !(is_complete || has_large) {
+    if !has_large && (has_floats || integers.is_empty() || !is_complete) {
         return DataType::Float64;
     }
-    if integers.iter().all(|integer| i64::try_from(*integer).is_ok()) {
+    if !has_floats && integers.iter().all(|integer| i64::try_from(*integer).is_ok()) {
         DataType::Int64
     } else {
         DataType::Utf8
+    }
+}
+
+/// A postcode such as `00501` and a hash such as `12e34` stay texts, unless JSON says otherwise.
+fn shown_number(value: Value<'_>) -> Option<Number> {
+    match (value, Rank::of(value)) {
+        (Value::Untyped(text), _) if matches!(text.as_bytes(), [b'0', b'0'..=b'9', ..] | [b'+', ..]) => None,
+        (Value::Untyped(text), _) if text.contains(['e', 'E']) && !text.contains(['.', '+', '-']) => None,
+        (_, Rank::Number(number)) => Some(number),
+        _ => None,
     }
 }
 
@@ -95,12 +115,12 @@ fn convert_values(values: &Values, shown: &Field) -> Result<ArrayRef> {
             value.to_text()
         )
     };
-    let to_integer = |value| match Rank::of(value) {
-        Rank::Number(Number::Integer(integer)) => i64::try_from(integer).map_err(|_| misfit(value)),
+    let to_integer = |value| match shown_number(value) {
+        Some(Number::Integer(integer)) => i64::try_from(integer).map_err(|_| misfit(value)),
         _ => Err(misfit(value)),
     };
-    let to_float = |value| match Rank::of(value) {
-        Rank::Number(number) => Ok(number.to_float()),
+    let to_float = |value| match shown_number(value) {
+        Some(number) if !number.is_large_integer() => Ok(number.to_float()),
         _ => Err(misfit(value)),
     };
     Ok(match shown.data_type() {

@@ -14,7 +14,7 @@ fn start() -> Server {
     let events = [
         json!({"@t": at(1), "@mt": "Paid", "Name": "Ann", "Took": 30, "@tr": "4bf9", "@sp": "00f0", "@ra": {"service": {"name": "pay"}}}),
         json!({"@t": at(2), "@l": "Error", "@mt": "Failed", "Name": "ANN", "Took": 10, "@ra": {"service.name": "cart"}}),
-        json!({"@t": at(3), "@l": "Error", "@mt": "Failed", "Name": "Bob", "Took": 20}),
+        json!({"@t": at(3), "@l": "Error", "@mt": "Failed", "@i": "a1b2c3d4", "level": "gold", "Tags": ["x", "y"], "Name": "Bob", "Took": 20}),
     ];
     let body = events.map(|event| event.to_string()).join("\n");
     let answer = server.larch.request("POST", "/api/events/raw?clef", &[("x-scope-orgid", "acme")], &body);
@@ -42,6 +42,14 @@ fn queries_from_seq_work_as_they_are() {
         (
             "select Took from stream where @Resource.service.name in ('pay', 'cart') order by @t",
             json!([["30"], ["10"]]),
+        ),
+        (
+            "select @Properties.level, Tags[1] from stream where @EventType = 0xA1B2C3D4",
+            json!([["gold", "x"]]),
+        ),
+        (
+            "select count(*) from stream where @Level in ['Error', 'Information'] group by @Level order by count desc",
+            json!([["Error", 2], ["Information", 1]]),
         ),
         ("select mean(Took), first(Took), last(Took) from stream", json!([[20.0, "30", "20"]])),
         ("select all(Took > 10), any(@Level = 'Error') from stream", json!([[false, true]])),
@@ -74,6 +82,7 @@ fn keeps_the_standard_and_warns_where_seq_differs() {
     for (statement, value, warning) in [
         ("select substring(Name, 0, 2) from stream order by @t", json!("A"), "counts from 1"),
         ("select substring(Name, 1, 2) from stream order by @t", json!("An"), "counts from 1"),
+        ("select count(Tags[0]) from stream", json!(0), "first element"),
         ("select count(*) from stream where @TraceId <> null", json!(0), "IS NULL"),
     ] {
         let table = server.table("acme", statement);

@@ -216,7 +216,8 @@ class Writer:
             f"max({anything})",
             f"sum({number})",
             f"sum({self.one_of(f'DISTINCT {small}', self.field('boolean'), self.field('boolean') + '::int')})",
-            f"avg({number})",
+            # Large numbers that cancel out would leave only rounding errors.
+            f"avg({self.one_of(small, f'abs({number})')})",
             f"{self.one_of('median', 'stddev', 'var_pop')}({small})",
             f"{self.one_of('bool_and', 'bool_or')}({self.value('boolean', 1)})",
         )

@@ -1,10 +1,8 @@
 //! Counts, sums and extremes of one column, for each group of a batch.
 
-use std::cmp::Ordering;
-
 use larch_logql::{EvalError, Memory};
 use larch_proto::sql::{MeasureKind, TextColumn, Total, TotalColumn};
-use larch_values::{Number, Rank, Sum, Value};
+use larch_values::{Extreme, Number, Rank, Sum, Value};
 
 /// About the size of a group's total, both in memory and in a message.
 const TOTAL_BYTES: usize = 48;
@@ -15,7 +13,7 @@ pub(super) struct Totals {
     /// By group. Each kind uses one of these lists.
     counts: Vec<u64>,
     sums: Vec<Sum>,
-    /// Ranks with their values. Empty for NULL.
+    /// Encoded by [`Extreme`]. Empty for NULL.
     extremes: Vec<Vec<u8>>,
     /// It never shrinks, although an extreme may be replaced by a shorter one.
     bytes: usize,
@@ -66,7 +64,7 @@ impl Totals {
                 let numbers: Vec<_> = numbers.map(|number| number.map(Value::Number)).collect();
                 self.add_extremes(&numbers, rows, count, copies)?;
             }
-            MeasureKind::First | MeasureKind::Last => {
+            MeasureKind::MinValue | MeasureKind::MaxValue => {
                 self.add_extremes(&values.collect::<Vec<_>>(), rows, count, copies)?;
             }
         }
@@ -78,7 +76,7 @@ impl Totals {
         let Self { counts, sums, extremes, .. } = std::mem::replace(self, Self::new(self.kind));
         let counts = counts.iter().map(|count| Some(Value::Number(Number::Integer((*count).into()))));
         let sums = sums.iter().map(|sum| sum.total().map(Value::Number));
-        let values = counts.chain(sums).chain(extremes.iter().map(|bytes| Rank::decode_value(bytes)));
+        let values = counts.chain(sums).chain(extremes.iter().map(|bytes| Extreme::decode(bytes)));
         TotalColumn {
             totals: values.map(|value| Total { value: value.map(|one| one.to_bytes().into()) }).collect(),
         }
@@ -92,16 +90,28 @@ impl Totals {
         count: usize,
         copies: &mut Memory,
     ) -> Result<(), EvalError> {
-        let is_least = matches!(self.kind, MeasureKind::Min | MeasureKind::First);
-        let wanted = if is_least { Ordering::Less } else { Ordering::Greater };
+        let is_min = matches!(self.kind, MeasureKind::Min | MeasureKind::MinValue);
+        let wanted = if is_min { Extreme::Min } else { Extreme::Max };
         let ranks: Vec<Option<Rank<'_>>> = values.iter().map(|value| value.map(Rank::of)).collect();
-        let spelling = |code: usize| values[code].map(Value::to_bytes);
         // By group: the code of its extreme among these rows.
         let mut best = vec![0; count];
-        for (code, group) in rows.filter(|(code, _)| ranks[*code].is_some()) {
+        for (code, group) in rows {
             let known = best[group];
-            let order = || ranks[code].cmp(&ranks[known]).then_with(|| spelling(code).cmp(&spelling(known)));
-            if known == 0 || (known != code && order() == wanted) {
+            let is_better = match (ranks[code], ranks[known]) {
+                (None, _) => false,
+                (_, None) => true,
+                (Some(rank), Some(other)) if rank != other => wanted.prefers(rank, other),
+                // Equal texts have one spelling.
+                (Some(Rank::Text(_)), _) => false,
+                _ => {
+                    code != known
+                        && wanted.prefers_by_order(
+                            &values[code].map(Value::to_bytes),
+                            &values[known].map(Value::to_bytes),
+                        )
+                }
+            };
+            if is_better {
                 best[group] = code;
             }
         }
@@ -110,8 +120,8 @@ impl Totals {
         for (extreme, code) in self.extremes.iter_mut().zip(best) {
             let Some(value) = values[code] else { continue };
             bytes.clear();
-            Rank::encode_with_value(value, &mut bytes);
-            if extreme.is_empty() || bytes.cmp(extreme) == wanted {
+            wanted.encode(value, &mut bytes);
+            if extreme.is_empty() || wanted.prefers_by_order(&bytes, extreme) {
                 let growth = bytes.len().saturating_sub(extreme.len());
                 copies.take(growth)?;
                 self.bytes += growth;

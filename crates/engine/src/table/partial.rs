@@ -8,13 +8,13 @@ use larch_proto::sql::{Grouping, TableBatch, TableQuestion, TextColumn};
 
 use super::line::Places;
 use super::measure::Totals;
-use super::values::Selected;
+use super::values::{Selected, column_bytes};
 use crate::columns::combinations::combine_codes;
 
 /// A batch of rows is sent when it has this size. The same as for the parts of other answers.
 const ROWS_BYTES: usize = 1 << 20;
 
-/// The same for groups, of which about 80,000 fit. The next batch may repeat them.
+/// The same for groups, of which about 80,000 fit without measures. The next batch may repeat them.
 const GROUPS_BYTES: usize = 4 << 20;
 
 /// Batches grow by doubling, and the index has a copy of the keys.
@@ -105,8 +105,13 @@ impl PartialTable {
         Ok(after - before)
     }
 
+    /// Unlike its encoded size, this needs no pass over its entries.
     fn open_bytes(&self) -> usize {
-        self.open.bytes() + self.totals.iter().map(Totals::bytes).sum::<usize>()
+        let TableBatch { times_ns, last_times_ns, counts, texts, .. } = &self.open;
+        let numbers = (times_ns.len() + last_times_ns.len() + counts.len()) * size_of::<i64>();
+        numbers
+            + texts.iter().map(column_bytes).sum::<usize>()
+            + self.totals.iter().map(Totals::bytes).sum::<usize>()
     }
 
     fn close_batch(&mut self, next: TableBatch) {

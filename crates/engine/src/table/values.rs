@@ -73,10 +73,7 @@ impl Selected {
         if let Some(regex) = extract {
             *column = extract_all(column, regex, self.memory.budget())?;
         }
-        let bytes = column.entries.len()
-            + 2 * size_of_val(column.ends.as_slice())
-            + size_of_val(column.codes.as_slice());
-        Ok(self.memory.take(bytes).map_err(EvalError::from)?)
+        Ok(self.memory.take(column_bytes(column)).map_err(EvalError::from)?)
     }
 
     pub(super) fn forget(&mut self, index: u32) {
@@ -98,6 +95,10 @@ impl Selected {
             *list = kept[..count].iter().map(|index| list[*index as usize]).collect();
         }
     }
+}
+
+pub(super) fn column_bytes(column: &TextColumn) -> usize {
+    column.entries.len() + (column.ends.len() + column.codes.len() + column.kinds.len()) * size_of::<u32>()
 }
 
 /// Many values have the same match, and then share its entry.

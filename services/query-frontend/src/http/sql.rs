@@ -30,6 +30,9 @@ use crate::frontend::Frontend;
 
 const TIME_RANGE: HeaderName = HeaderName::from_static("x-larch-time-range");
 
+/// Files have no place for warnings.
+const WARNING: HeaderName = HeaderName::from_static("x-larch-warning");
+
 /// Parts of the output that wait for the client. Each has at most 256 KB.
 const WAITING_PARTS: usize = 2;
 
@@ -56,6 +59,9 @@ async fn receive(frontend: Arc<Frontend>, request: Request) -> Result<Response, 
     let Some(first) = parts.recv().await else { return finished.await.map_err(|_| ReadError::Cancelled) };
     let mut response = stream_response(first.bytes, parts, finished);
     add_headers(&mut response, first.format, first.bounds);
+    for note in first.notes.iter().filter_map(|note| HeaderValue::try_from(note).ok()) {
+        response.headers_mut().append(WARNING, note);
+    }
     Ok(response)
 }
 

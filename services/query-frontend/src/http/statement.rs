@@ -36,6 +36,8 @@ pub(super) struct OutputPart {
     pub(super) format: Format,
     /// The time range of all scans.
     pub(super) bounds: Option<Bounds>,
+    /// The warnings about the statement so far.
+    pub(super) notes: BTreeSet<String>,
 }
 
 /// Returns the time range of all scans, if there is one.
@@ -110,18 +112,24 @@ async fn serve_engine(
                     all.extend_from_slice(&bytes);
                 }
                 Sink::Stream(sender) => {
-                    let part =
-                        OutputPart { bytes, format: request.statement.format(), bounds: time_range(&scans) };
+                    let part = OutputPart {
+                        bytes,
+                        format: request.statement.format(),
+                        bounds: time_range(&scans),
+                        notes: warnings.clone(),
+                    };
                     sender.send(part).await.map_err(|_| ReadError::Cancelled)?;
                 }
             },
             from_engine::Kind::Warning(text) => {
-                if matches!(sink, Sink::Table(_)) && warnings.len() < MAX_WARNINGS {
+                if warnings.len() < MAX_WARNINGS {
                     warnings.insert(text);
                 }
             }
             from_engine::Kind::Done(rows) => {
-                execution.warnings.extend(warnings);
+                if matches!(sink, Sink::Table(_)) {
+                    execution.warnings.extend(warnings);
+                }
                 execution.record.statistics.entries = rows;
                 slot.finish(engine);
                 return Ok(scans);

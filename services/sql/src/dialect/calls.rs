@@ -26,8 +26,9 @@ const OTHERS: &str = "abs ceil exp floor ln log10 log2 number power round sqrt t
     current_date current_timestamp date_bin date_part date_trunc from_unixtime now time to_char to_timestamp to_unixtime \
     coalesce field greatest has json_get label least logql meta nullif";
 
-/// The names that Seq has for functions.
-const SYNONYMS: [[&str; 2]; 8] = [
+/// Other names of functions, mostly from Seq.
+const SYNONYMS: [[&str; 2]; 9] = [
+    ["char_length", "length"],
     ["endswith", "ends_with"],
     ["first", "first_value"],
     ["last", "last_value"],

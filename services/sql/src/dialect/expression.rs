@@ -59,6 +59,12 @@ impl<'r, R: AsMut<Scopes>> ExprRewriter<'r, R> {
                 if let Value::Placeholder(name) = value {
                     *value = Value::SingleQuotedString(self.parameter(name, *span)?.to_owned());
                 }
+                if let Value::HexStringLiteral(digits) = value {
+                    let number = u64::from_str_radix(digits, 16);
+                    let number =
+                        number.map_err(|_| mistake(*span, "a hexadecimal number has at most 16 digits"))?;
+                    *value = Value::Number(number.to_string(), false);
+                }
                 // DataFusion would round it to a float.
                 if let Value::Number(digits, _) = value
                     && digits.parse::<i64>().is_err()
@@ -129,11 +135,12 @@ impl<R: AsMut<Scopes>> VisitorMut for ExprRewriter<'_, R> {
     }
 
     fn pre_visit_expr(&mut self, expr: &mut Expr) -> ControlFlow<DataFusionError> {
-        to_flow(flatten_access(expr))?;
-        seq::ignore_case(expr);
+        to_flow(seq::ignore_case(expr))?;
+        seq::compare_event_type(expr);
         self.read_bounds_as_numbers(expr);
         let scopes = self.clauses.as_mut();
         scopes.warnings.extend(warning(expr, scopes.is_seq));
+        to_flow(flatten_access(expr))?;
         self.aggregates += usize::from(is_aggregate(expr));
         ControlFlow::Continue(())
     }
@@ -172,13 +179,11 @@ fn flatten_access(expr: &mut Expr) -> Result<()> {
     for access in access_chain {
         keys.push(match access {
             AccessExpr::Dot(Expr::Identifier(key)) => key.clone(),
-            AccessExpr::Subscript(Subscript::Index {
-                index:
-                    Expr::Value(ValueWithSpan {
-                        value: Value::SingleQuotedString(key) | Value::Number(key, _),
-                        span,
-                    }),
-            }) => quoted(key.as_str(), *span),
+            AccessExpr::Subscript(Subscript::Index { index: Expr::Value(ValueWithSpan { value, span }) })
+                if let Some(key) = subscript_key(value) =>
+            {
+                quoted(key, *span)
+            }
             _ => return Err(mistake(root.span(), "expected a name, a text or a number as the key")),
         });
     }
@@ -189,6 +194,15 @@ fn flatten_access(expr: &mut Expr) -> Result<()> {
         value => keys.into_iter().fold(value, |value, key| call("json_get", [value, text(key.value)])),
     };
     Ok(())
+}
+
+/// `a[1]` is the first element, as `a->0` is.
+fn subscript_key(index: &Value) -> Option<String> {
+    match index {
+        Value::SingleQuotedString(key) => Some(key.clone()),
+        Value::Number(digits, _) => Some(digits.parse::<usize>().ok()?.wrapping_sub(1).to_string()),
+        _ => None,
+    }
 }
 
 /// Each key may become a call around the others.

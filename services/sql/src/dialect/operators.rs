@@ -7,7 +7,7 @@ use datafusion::sql::sqlparser::ast::{
     BinaryOperator as Op, CaseWhen, DataType, ExactNumberInfo, Expr, Interval, Spanned, TimezoneInfo,
     UnaryOperator, Value, visit_expressions,
 };
-use datafusion::sql::sqlparser::tokenizer::Span as Place;
+use datafusion::sql::sqlparser::tokenizer;
 use larch_logql::{Flavor, Regex};
 use larch_types::Span;
 
@@ -37,6 +37,9 @@ pub(super) fn rewrite_operator(expr: &mut Expr) -> Result<()> {
         Expr::UnaryOp { op: UnaryOperator::Minus, expr: value } if !is_number(value) => {
             *expr = with_types(take(value), NEGATED);
         }
+        Expr::Collate { expr: value, .. } => {
+            return Err(mistake(value.span(), "COLLATE is not supported; use lower()"));
+        }
         Expr::SimilarTo { expr: value, .. } => {
             return Err(mistake(
                 value.span(),
@@ -46,7 +49,7 @@ pub(super) fn rewrite_operator(expr: &mut Expr) -> Result<()> {
         Expr::UnaryOp { op: UnaryOperator::Plus, expr: value } => *expr = take(value),
         Expr::Tuple(values) => {
             return Err(mistake(
-                values.first().map_or(Place::empty(), Spanned::span),
+                values.first().map_or(tokenizer::Span::empty(), Spanned::span),
                 "rows such as (a, b) are not supported; compare each value by itself",
             ));
         }

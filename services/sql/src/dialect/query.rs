@@ -9,16 +9,16 @@ use datafusion::sql::sqlparser::ast::{
 use datafusion::sql::sqlparser::tokenizer::Span;
 use larch_proto::sql::Parameter;
 
+use super::calls::is_aggregate;
 use super::expression::{Alias, ExprRewriter};
 use super::keys::{TIME_SLICE, show_keys};
 use super::scope::{Relation, Scopes};
-use super::seq;
+use super::seq::{self, SEQ_TABLE};
 use super::tree::{as_text, binary, is_number, quoted, to_condition, with_types};
 use crate::columns::unique_name;
 use crate::error::{mistake, unknown};
 use crate::typing::SET_MEMBER;
 
-const SEQ_TABLE: &str = "stream";
 const TABLES: [&str; 2] = ["logs", SEQ_TABLE];
 
 /// Where a query stands.
@@ -72,6 +72,10 @@ impl<'p> Rewriter<'p> {
     fn body(&mut self, body: &mut SetExpr, order: Option<&mut OrderBy>, place: Place) -> Result<Relation> {
         let result = match body {
             SetExpr::Select(select) => return self.select(select, order, place),
+            // Added keys would move the positions of this order.
+            SetExpr::Query(query) if order.is_some() && place == Place::Statement => {
+                self.query(query, Place::Subquery)?
+            }
             SetExpr::Query(query) => self.query(query, place)?,
             // DataFusion would not count the copies of a row.
             SetExpr::SetOperation { op, set_quantifier: SetQuantifier::All, .. }
@@ -146,8 +150,9 @@ impl<'p> Rewriter<'p> {
     /// Gives each expression an alias, because DataFusion would name it after its rewritten text.
     fn projection(&mut self, items: &mut [SelectItem], place: Place) -> Result<(Relation, Vec<Alias>)> {
         let (mut result, mut aliases) = (Relation::default(), Vec::new());
+        let mut short_aliases = Vec::new();
         for item in items {
-            seq::restore_alias(item);
+            seq::restore_alias(item, self.scopes.is_seq);
             let (mut expr, name) = match item {
                 SelectItem::UnnamedExpr(expr) => (expr.clone(), self.default_name(expr)),
                 SelectItem::ExprWithAlias { expr, alias } => (expr.clone(), alias.value.clone()),
@@ -161,14 +166,25 @@ impl<'p> Rewriter<'p> {
                 }
                 _ => return Err(mistake(item.span(), "expected an expression or *")),
             };
+            // Seq names the column of `count(*)` after its function.
+            let short_name = match &*item {
+                SelectItem::UnnamedExpr(call @ Expr::Function(function))
+                    if self.scopes.is_seq && is_aggregate(call) =>
+                {
+                    Some(function.name.to_string())
+                }
+                _ => None,
+            };
             let name = unique_name(&name, |name| result.columns.iter().any(|taken| taken == name));
             self.expressions(&mut expr, &[])?;
             let shown =
                 if place == Place::SetMember { with_types(expr.clone(), SET_MEMBER) } else { expr.clone() };
             *item = SelectItem::ExprWithAlias { expr: shown, alias: quoted(&name, Span::empty()) };
             result.columns.push(name.clone());
+            short_aliases.extend(short_name.map(|name| Alias { name, expr: expr.clone() }));
             aliases.push(Alias { name, expr });
         }
+        aliases.append(&mut short_aliases);
         Ok((result, aliases))
     }
 

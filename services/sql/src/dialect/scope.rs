@@ -130,7 +130,7 @@ fn add_field(columns: &mut Columns, names: &[&str]) -> (String, usize) {
         ("labels", rest) => columns.add_member(SourceKind::Label, first, rest),
         ("line", rest) => columns.add_from(SourceKind::Field, rest),
         ("metadata", rest) => columns.add_member(SourceKind::Metadata, first, rest),
-        ("@Properties", rest) => columns.add(rest),
+        ("@Properties", rest) => columns.add_property(rest),
         (_, rest) => columns.add(&format!("{first}.{rest}")),
     };
     (column, 1 + keys.len())

@@ -14,7 +14,7 @@ use datafusion::sql::sqlparser::keywords::Keyword;
 use datafusion::sql::sqlparser::parser::{Parser, ParserError};
 use datafusion::sql::sqlparser::tokenizer::{Location, Span, Token, TokenWithSpan, Tokenizer};
 
-use super::seq::IGNORE_CASE;
+use super::seq::{IGNORE_CASE, SEQ_TABLE};
 use crate::error::mistake;
 
 const MAX_STATEMENT_BYTES: usize = 64 << 10;
@@ -42,6 +42,9 @@ impl Dialect for LogsDialect {
     fn parse_infix(&self, parser: &mut Parser<'_>, expr: &Expr, _: u8) -> Option<Result<Expr, ParserError>> {
         is_ignore_case(parser).then(|| {
             parser.advance_token();
+            if matches!(expr, Expr::Collate { .. }) || is_ignore_case(parser) {
+                return parser.expected("only one ci", parser.peek_token());
+            }
             Ok(Expr::Collate { expr: Box::new(expr.clone()), collation: Ident::new(IGNORE_CASE).into() })
         })
     }
@@ -119,6 +122,11 @@ fn replace_tokens(tokens: Vec<TokenWithSpan>) -> Result<Vec<TokenWithSpan>> {
             (Some((Token::Eq, before)), Token::Tilde) => {
                 return Err(mistake(before, "=~ is LogQL; use ~, which matches any part of the text"));
             }
+            (Some((Token::Arrow | Token::LongArrow, _)), Token::SingleQuotedString(key))
+                if key.starts_with("$.") =>
+            {
+                return Err(mistake(span, "JSONPath is not supported; write a->'b'->>'c'"));
+            }
             (_, Token::Overlap) => return Err(mistake(span, "&& is not supported; use AND")),
             // The parser would take `SELECT top` for a limit.
             (_, Token::Word(word)) if word.keyword == Keyword::TOP => {
@@ -147,6 +155,7 @@ fn replace_tokens(tokens: Vec<TokenWithSpan>) -> Result<Vec<TokenWithSpan>> {
     }
     quote_interval_names(&mut replaced);
     rename_any_and_all(&mut replaced);
+    replace_brackets_of_lists(&mut replaced);
     Ok(replaced)
 }
 
@@ -173,7 +182,11 @@ fn quote_interval_names(tokens: &mut [TokenWithSpan]) {
 }
 
 /// Unless they follow a comparison or `UNION`, they are the aggregates of Seq.
+/// `SELECT ALL (x)` is also standard SQL, so that takes the table `stream`.
 fn rename_any_and_all(tokens: &mut [TokenWithSpan]) {
+    let is_seq = tokens
+        .iter()
+        .any(|one| matches!(&one.token, Token::Word(word) if word.value.eq_ignore_ascii_case(SEQ_TABLE)));
     for place in 1..tokens.len().saturating_sub(1) {
         let is_standard = match &tokens[place - 1].token {
             Token::Eq | Token::DoubleEq | Token::Neq | Token::Lt | Token::LtEq | Token::Gt | Token::GtEq => {
@@ -187,10 +200,32 @@ fn rename_any_and_all(tokens: &mut [TokenWithSpan]) {
         };
         let name = match (&tokens[place].token, &tokens[place + 1].token) {
             (Token::Word(word), Token::LParen) if word.keyword == Keyword::ANY && !is_standard => "bool_or",
-            (Token::Word(word), Token::LParen) if word.keyword == Keyword::ALL && !is_standard => "bool_and",
+            (Token::Word(word), Token::LParen) if word.keyword == Keyword::ALL && is_seq && !is_standard => {
+                "bool_and"
+            }
             _ => continue,
         };
         tokens[place].token = Token::make_word(name, None);
+    }
+}
+
+/// Seq writes `x in ['a', 'b']`.
+fn replace_brackets_of_lists(tokens: &mut [TokenWithSpan]) {
+    // For each open bracket: whether it begins such a list.
+    let mut open = Vec::new();
+    let mut is_behind_in = false;
+    for TokenWithSpan { token, .. } in tokens {
+        match token {
+            Token::LBracket => {
+                open.push(is_behind_in);
+                if is_behind_in {
+                    *token = Token::LParen;
+                }
+            }
+            Token::RBracket if open.pop() == Some(true) => *token = Token::RParen,
+            _ => {}
+        }
+        is_behind_in = matches!(token, Token::Word(word) if word.keyword == Keyword::IN);
     }
 }
 

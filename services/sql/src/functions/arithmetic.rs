@@ -28,6 +28,13 @@ pub(super) fn calculate(
     right: &Values,
     result_type: &DataType,
 ) -> Result<ArrayRef> {
+    if matches!(op, Arithmetic::Add | Arithmetic::Subtract)
+        && (are_times_and_numbers(left, right) || are_times_and_numbers(right, left))
+    {
+        return exec_err!(
+            "a time cannot meet a number; use a length such as 1d, or multiply the number by 1s"
+        );
+    }
     let mut results = Vec::with_capacity(left.iter().len());
     for (left, right) in left.iter().zip(right.iter()) {
         results.push(left.zip(right).map_or(Ok(None), |(left, right)| of_values(op, left, right))?);
@@ -44,8 +51,15 @@ pub(super) fn calculate(
     ))
 }
 
+pub(super) fn absolute(number: Number) -> Number {
+    match number {
+        Number::Integer(integer) => Number::Integer(integer.saturating_abs()),
+        Number::Float(float) => Number::Float(float.abs()),
+    }
+}
+
 pub(super) fn elapsed(ends: &Values, starts: &Values) -> Result<ArrayRef> {
-    if ends.iter().chain(starts.iter()).flatten().any(|value| value.to_number().is_some()) {
+    if ends.are_all(|value| value.to_number().is_some()) {
         return exec_err!("a number has no unit, so it cannot meet an interval; write a plain number");
     }
     let differences = ends.iter().zip(starts.iter()).map(|(end, start)| {
@@ -66,6 +80,11 @@ pub(super) fn scale_interval(lengths: &ArrayRef, factors: &Values) -> Result<Arr
     Ok(Arc::new(scaled.collect::<Result<IntervalMonthDayNanoArray>>()?))
 }
 
+/// A single odd value only gives NULL.
+fn are_times_and_numbers(times: &Values, numbers: &Values) -> bool {
+    times.are_all(|value| value.to_time().is_some()) && numbers.are_all(|value| value.to_number().is_some())
+}
+
 /// The difference of two dates is in days, and that of other times in seconds.
 fn of_values(op: Arithmetic, left: Value<'_>, right: Value<'_>) -> Result<Option<Number>> {
     let numbers = [left.to_number(), right.to_number()];
@@ -76,12 +95,6 @@ fn of_values(op: Arithmetic, left: Value<'_>, right: Value<'_>) -> Result<Option
     if let (Arithmetic::Subtract, Some(left), Some(right)) = (op, left.to_time(), right.to_time()) {
         let unit = if dates == [true, true] { Span::from_days(1) } else { Span::from_secs(1) };
         return Ok(Some(Number::from_float((left.0 - right.0) as f64 / unit.nanos() as f64)));
-    }
-    let has_time = left.to_time().is_some() || right.to_time().is_some();
-    if matches!(op, Arithmetic::Add | Arithmetic::Subtract) && has_time && numbers != [None, None] {
-        return exec_err!(
-            "a time cannot meet a number; use a length such as 1d, or multiply the number by 1s"
-        );
     }
     Ok(None)
 }

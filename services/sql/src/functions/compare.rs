@@ -3,8 +3,10 @@
 use std::cmp::Ordering;
 use std::sync::Arc;
 
-use datafusion::arrow::array::{ArrayRef, AsArray, BinaryViewBuilder, BooleanArray, Int64Array, StringArray};
-use larch_values::{Number, Rank, Value, ValueSet, compare, equals, identity};
+use datafusion::arrow::array::{
+    ArrayRef, AsArray, BinaryViewBuilder, BooleanArray, Int64Array, StringArray, UInt64Array,
+};
+use larch_values::{Extreme, Number, Rank, Value, ValueSet, compare, equality_hash, equals, identity};
 
 use super::values::{Values, encode_values};
 
@@ -50,20 +52,16 @@ pub(super) fn sort_keys(values: &Values) -> ArrayRef {
     encode_keys(values, |value, out| Rank::of(value).encode(out))
 }
 
-pub(super) fn rank(values: &Values) -> ArrayRef {
-    encode_keys(values, |value, out| Rank::encode_with_value(value, out))
+pub(super) fn hashes(values: &Values) -> ArrayRef {
+    Arc::new(values.iter().map(|value| value.map(equality_hash)).collect::<UInt64Array>())
+}
+
+pub(super) fn rank(values: &Values, extreme: Extreme) -> ArrayRef {
+    encode_keys(values, |value, out| extreme.encode(value, out))
 }
 
 pub(super) fn unrank(ranks: &ArrayRef) -> ArrayRef {
-    encode_values::<i64>(ranks.as_binary_view().iter().map(|rank| Rank::decode_value(rank?)))
-}
-
-pub(super) fn greatest(first: &Values, others: &[Values]) -> ArrayRef {
-    choose(first, others, Ordering::Greater)
-}
-
-pub(super) fn least(first: &Values, others: &[Values]) -> ArrayRef {
-    choose(first, others, Ordering::Less)
+    encode_values::<i64>(ranks.as_binary_view().iter().map(|rank| Extreme::decode(rank?)))
 }
 
 /// Programs such as nginx put all their numbers in quotes. A few numbers among other texts are ids.
@@ -95,11 +93,17 @@ fn encode_keys(values: &Values, encode: impl Fn(Value<'_>, &mut Vec<u8>)) -> Arr
     Arc::new(keys.finish())
 }
 
-/// NULL is ignored.
-fn choose(first: &Values, others: &[Values], wanted: Ordering) -> ArrayRef {
+/// For `least` and `greatest`, which ignore NULL.
+pub(super) fn choose(first: &Values, others: &[Values], extreme: Extreme) -> ArrayRef {
     let chosen = first.iter().enumerate().map(|(row, first)| {
         let all = first.into_iter().chain(others.iter().filter_map(|other| other.get(row)));
-        all.reduce(|best, next| if compare(next, best) == Some(wanted) { next } else { best })
+        all.reduce(|best, next| {
+            let is_better = match compare(next, best) {
+                Some(order) => extreme.prefers_by_order(&order, &Ordering::Equal),
+                None => extreme.prefers(Rank::of(next), Rank::of(best)),
+            };
+            if is_better { next } else { best }
+        })
     });
     encode_values::<i64>(chosen)
 }

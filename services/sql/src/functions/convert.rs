@@ -57,12 +57,14 @@ pub(super) fn to_times(values: &Values) -> Result<ArrayRef> {
 
 /// A single value that is no number is expected, but not a batch without any.
 pub(super) fn number_warning(values: &Values) -> Option<&'static str> {
-    let mut present = values.iter().flatten().peekable();
-    (present.peek().is_some() && present.all(|value| value.to_number().is_none())).then_some(NO_NUMBERS)
+    values.are_all(|value| value.to_number().is_none()).then_some(NO_NUMBERS)
 }
 
 /// As in DuckDB and PostgreSQL, half of a float goes to the even neighbour, and half of a decimal text away from zero.
 fn to_integer(value: Value<'_>) -> Option<i64> {
+    if let Some(digits) = value.written().and_then(|text| text.strip_prefix("0x")) {
+        return i64::from_str_radix(digits, 16).ok();
+    }
     let rounded = match value.to_number()? {
         Number::Float(float) if matches!(value, Value::Text(_)) => float.round() as i128,
         Number::Float(float) if !float.is_nan() => float.round_ties_even() as i128,

@@ -10,8 +10,9 @@ use datafusion::error::Result;
 use datafusion::logical_expr::{
     ColumnarValue, Expr, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
+use larch_values::Extreme;
 
-use super::arithmetic::{Arithmetic, calculate, elapsed, scale_interval};
+use super::arithmetic::{Arithmetic, absolute, calculate, elapsed, scale_interval};
 use super::values::{Values, encode_numbers, encode_values};
 use super::{compare, convert, text};
 use crate::columns::{COMPUTED, FIELD, TIME};
@@ -36,23 +37,28 @@ pub(crate) enum Scalar {
     IsIn,
     /// -1, 0 or 1.
     Compare,
-    /// A text that only equal values share.
+    /// The key of a group.
     Identity,
+    /// A number that equal values share.
+    Hash,
     /// Bytes that sort as the value does.
     SortKey,
-    /// The same, from which [`Scalar::Unrank`] gets the value back.
-    Rank,
+    /// The input of `min` or `max`, from which [`Scalar::Unrank`] gets the value back.
+    Rank(Extreme),
     Unrank,
     Greatest,
     Least,
 
     /// Exact for integers.
     Arithmetic(Arithmetic),
+    Abs,
     /// The difference of two times.
     Elapsed,
     /// An interval times a number.
     Scale,
 
+    /// Of a text, or of an array.
+    Length,
     JsonGet,
     RegexpLike,
     RegexpExtract,
@@ -108,12 +114,15 @@ impl Scalar {
             Self::Integer => "integer",
             Self::Position => "checked_position",
             Self::Time => "to_time",
-            Self::Dynamic => "value",
+            Self::Dynamic => "dynamic",
             Self::IsIn => "is_in",
             Self::Compare => "compare",
             Self::Identity => "identity",
             Self::SortKey => "sort_key",
-            Self::Rank => "ranked",
+            Self::Rank(Extreme::Min) => "ranked_for_min",
+            Self::Rank(Extreme::Max) => "ranked_for_max",
+            Self::Hash => "hash",
+            Self::Abs => "abs_value",
             Self::Unrank => "unranked",
             Self::Greatest => "greatest_value",
             Self::Least => "least_value",
@@ -123,6 +132,7 @@ impl Scalar {
             Self::Arithmetic(Arithmetic::Remainder) => "remainder",
             Self::Elapsed => "elapsed",
             Self::Scale => "scale",
+            Self::Length => "length_of_value",
             Self::JsonGet => "json_get",
             Self::RegexpLike => "regexp_like",
             Self::RegexpExtract => "regexp_extract",
@@ -144,14 +154,18 @@ impl ScalarUDFImpl for Function {
         Ok(match self.kind {
             Scalar::Text | Scalar::Identity => DataType::Utf8,
             Scalar::Float | Scalar::ExactFloat => DataType::Float64,
-            Scalar::Integer | Scalar::Position | Scalar::Compare => DataType::Int64,
+            Scalar::Integer | Scalar::Position | Scalar::Length | Scalar::Compare => DataType::Int64,
             Scalar::Arithmetic(_) if inputs.iter().all(DataType::is_integer) => DataType::Int64,
-            Scalar::Number | Scalar::Unrank | Scalar::Greatest | Scalar::Least | Scalar::Arithmetic(_) => {
-                COMPUTED
-            }
+            Scalar::Number
+            | Scalar::Abs
+            | Scalar::Unrank
+            | Scalar::Greatest
+            | Scalar::Least
+            | Scalar::Arithmetic(_) => COMPUTED,
             Scalar::Dynamic | Scalar::JsonGet | Scalar::RegexpExtract => FIELD,
             Scalar::Time => TIME,
-            Scalar::SortKey | Scalar::Rank => DataType::BinaryView,
+            Scalar::Hash => DataType::UInt64,
+            Scalar::SortKey | Scalar::Rank(_) => DataType::BinaryView,
             Scalar::Elapsed => DataType::Duration(TimeUnit::Nanosecond),
             Scalar::Scale => DataType::Interval(IntervalUnit::MonthDayNano),
             Scalar::IsIn | Scalar::RegexpLike | Scalar::Logql => DataType::Boolean,
@@ -177,7 +191,7 @@ impl ScalarUDFImpl for Function {
 impl Function {
     fn invoke(&self, arguments: &[Values], result_type: &DataType) -> Result<ArrayRef> {
         if let (Some(connection), [values]) = (&self.connection, arguments) {
-            let is_order = matches!(self.kind, Scalar::SortKey | Scalar::Rank);
+            let is_order = matches!(self.kind, Scalar::SortKey | Scalar::Rank(_));
             let warning =
                 if is_order { compare::order_warning(values) } else { convert::number_warning(values) };
             warning.map_or(Ok(()), |text| connection.warn(text))?;
@@ -195,11 +209,16 @@ impl Function {
             (Scalar::Compare, [left, right]) => compare::compare_all(left, right),
             (Scalar::Identity, [values]) => compare::identities(values),
             (Scalar::SortKey, [values]) => compare::sort_keys(values),
-            (Scalar::Rank, [values]) => compare::rank(values),
-            (Scalar::Greatest, [first, others @ ..]) => compare::greatest(first, others),
-            (Scalar::Least, [first, others @ ..]) => compare::least(first, others),
+            (Scalar::Rank(extreme), [values]) => compare::rank(values, extreme),
+            (Scalar::Hash, [values]) => compare::hashes(values),
+            (Scalar::Abs, [values]) => {
+                encode_numbers(values.iter().map(|value| Some(absolute(value?.to_number()?))))
+            }
+            (Scalar::Greatest, [first, others @ ..]) => compare::choose(first, others, Extreme::Max),
+            (Scalar::Least, [first, others @ ..]) => compare::choose(first, others, Extreme::Min),
             (Scalar::Arithmetic(op), [left, right]) => calculate(op, left, right, result_type)?,
             (Scalar::Elapsed, [end, start]) => elapsed(end, start)?,
+            (Scalar::Length, [values]) => text::lengths(values),
             (Scalar::JsonGet, [texts, keys]) => text::json_get(texts, keys),
             (Scalar::RegexpLike, [texts, regex]) => text::regexp_like(texts, regex)?,
             (Scalar::RegexpExtract, [texts, regex]) => text::regexp_extract(texts, regex)?,

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use datafusion::arrow::array::{ArrayRef, BinaryArray, BooleanArray};
+use datafusion::arrow::array::{ArrayRef, BinaryArray, BooleanArray, Int64Array};
 use datafusion::common::{exec_datafusion_err, exec_err};
 use datafusion::error::Result;
 use larch_logql::{Flavor, Regex};
@@ -10,6 +10,16 @@ use larch_values::Value;
 use serde_json::Value as Json;
 
 use super::values::Values;
+
+pub(super) fn lengths(values: &Values) -> ArrayRef {
+    let length = |value: Value<'_>| match value {
+        Value::Json(array) if array.starts_with('[') => {
+            Some(serde_json::from_str::<Vec<Json>>(array).ok()?.len() as i64)
+        }
+        other => Some(other.to_text().chars().count() as i64),
+    };
+    Arc::new(values.iter().map(|value| length(value?)).collect::<Int64Array>())
+}
 
 pub(super) fn json_get(texts: &Values, keys: &Values) -> ArrayRef {
     let members =

@@ -118,6 +118,12 @@ impl Values {
         (0..self.rows).map(|row| self.get(row))
     }
 
+    /// Ignores NULL, but needs at least one other value.
+    pub(super) fn are_all(&self, test: impl Fn(Value<'_>) -> bool) -> bool {
+        let mut present = self.iter().flatten().peekable();
+        present.peek().is_some() && present.all(test)
+    }
+
     pub(crate) fn get(&self, row: usize) -> Option<Value<'_>> {
         let row = if self.is_constant { 0 } else { row };
         match &self.array {

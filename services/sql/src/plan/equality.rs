@@ -9,26 +9,53 @@
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::DataType;
-use datafusion::common::tree_node::Transformed;
+use datafusion::common::tree_node::{Transformed, TreeNode};
 use datafusion::common::{DFSchema, JoinConstraint, plan_err};
 use datafusion::error::Result;
+use datafusion::execution::SessionState;
 use datafusion::functions_aggregate::expr_fn::min;
 use datafusion::logical_expr::utils::{conjunction, grouping_set_to_exprlist, split_conjunction_owned};
 use datafusion::logical_expr::{
-    Aggregate, BinaryExpr, Distinct, Expr, ExprSchemable, Filter, GroupingSet, Join, LogicalPlan,
+    Aggregate, BinaryExpr, Distinct, DistinctOn, Expr, ExprSchemable, Filter, GroupingSet, Join, LogicalPlan,
     LogicalPlanBuilder, Operator, Projection, Union, cast, lit, when,
 };
+use datafusion::optimizer::OptimizerRule;
+use datafusion::optimizer::push_down_filter::PushDownFilter;
 
 use super::chain::{column, name_like};
 use crate::connection::Connection;
 use crate::functions::{Class, Scalar};
 use crate::typing::{group_key, sort_key};
 
-/// Its inputs are rewritten already.
 pub(super) fn compare_values(
-    plan: LogicalPlan,
+    mut plan: LogicalPlan,
+    state: &SessionState,
     connection: &Arc<Connection>,
-) -> Result<Transformed<LogicalPlan>> {
+) -> Result<LogicalPlan> {
+    // Afterwards, a key is an aggregate, and a filter on it could no longer move into the scan.
+    if plan.exists(is_filter_of_groups)? {
+        plan = plan.transform_up(unite_sides)?.data;
+        plan = plan.transform_down(|node| PushDownFilter::new().rewrite(node, state))?.data;
+    }
+    Ok(plan.transform_up_with_subqueries(|node| rewrite_node(node, connection))?.data)
+}
+
+fn is_filter_of_groups(plan: &LogicalPlan) -> Result<bool> {
+    let is_grouping =
+        |node: &LogicalPlan| Ok(matches!(node, LogicalPlan::Aggregate(_) | LogicalPlan::Distinct(_)));
+    Ok(matches!(plan, LogicalPlan::Filter(_)) && plan.exists(is_grouping)?)
+}
+
+/// A filter must not move into a side whose columns have other types.
+fn unite_sides(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
+    match plan {
+        LogicalPlan::Union(union) => Ok(Transformed::yes(LogicalPlan::Union(unite(union)?))),
+        other => Ok(Transformed::no(other)),
+    }
+}
+
+/// Its inputs are rewritten already.
+fn rewrite_node(plan: LogicalPlan, connection: &Arc<Connection>) -> Result<Transformed<LogicalPlan>> {
     Ok(Transformed::yes(match plan {
         LogicalPlan::Sort(mut sort) => {
             for key in &mut sort.expr {
@@ -37,11 +64,7 @@ pub(super) fn compare_values(
             LogicalPlan::Sort(sort)
         }
         LogicalPlan::Distinct(Distinct::On(mut distinct)) => {
-            // Its order must begin with its keys.
-            let order = distinct.sort_expr.iter_mut().flatten().map(|key| &mut key.expr);
-            for key in order.chain(&mut distinct.on_expr) {
-                *key = sort_key(std::mem::take(key), distinct.input.schema(), connection)?;
-            }
+            split_distinct_keys(&mut distinct, connection)?;
             LogicalPlan::Distinct(Distinct::On(distinct))
         }
         LogicalPlan::Distinct(Distinct::All(input)) => {
@@ -49,11 +72,29 @@ pub(super) fn compare_values(
             group(Aggregate::try_new(input, keys, Vec::new())?)?
         }
         LogicalPlan::Aggregate(aggregate) => group(aggregate)?,
-        LogicalPlan::Join(join) => LogicalPlan::Join(join_by_identity(join)?),
+        LogicalPlan::Join(join) => LogicalPlan::Join(join_by_value(join)?),
         LogicalPlan::Union(union) => LogicalPlan::Union(unite(union)?),
         LogicalPlan::Filter(filter) if filter.predicate.contains_outer() => project_correlated_keys(filter)?,
         other => return Ok(Transformed::no(other)),
     }))
+}
+
+/// The order of `DISTINCT ON` must begin with its keys, so both get the sort key and the identity of each.
+fn split_distinct_keys(distinct: &mut DistinctOn, connection: &Arc<Connection>) -> Result<()> {
+    let schema = distinct.input.schema();
+    let both = |key: &Expr| -> Result<Vec<Expr>> {
+        let mut keys = vec![sort_key(key.clone(), schema, connection)?, group_key(key.clone(), schema)?];
+        keys.dedup();
+        Ok(keys)
+    };
+    if let Some(order) = &mut distinct.sort_expr {
+        for key in std::mem::take(order) {
+            let count = if distinct.on_expr.contains(&key.expr) { 2 } else { 1 };
+            order.extend(both(&key.expr)?.into_iter().take(count).map(|expr| key.with_expr(expr)));
+        }
+    }
+    distinct.on_expr = distinct.on_expr.iter().map(both).collect::<Result<Vec<_>>>()?.concat();
+    Ok(())
 }
 
 fn group(aggregate: Aggregate) -> Result<LogicalPlan> {
@@ -97,17 +138,22 @@ fn members(key: &mut Expr) -> Vec<&mut Expr> {
 }
 
 /// For `USING`, `EXCEPT` and `INTERSECT`. The condition of `ON` is an expression, which `typing` has converted.
-fn join_by_identity(mut join: Join) -> Result<Join> {
+fn join_by_value(mut join: Join) -> Result<Join> {
+    let is_using = join.join_constraint == JoinConstraint::Using;
+    let mut tests = Vec::from_iter(join.filter.take());
     for (left, right) in &mut join.on {
-        let classes = [left.get_type(join.left.schema())?, right.get_type(join.right.schema())?]
-            .map(|one| Class::of(&one));
-        if classes.contains(&Class::Dynamic) {
-            for key in [left, right] {
-                *key = Scalar::Identity.call([std::mem::take(key)]);
-            }
-            join.join_constraint = JoinConstraint::On;
+        let types = [left.get_type(join.left.schema())?, right.get_type(join.right.schema())?];
+        if !types.iter().any(|one| Class::of(one) == Class::Dynamic) {
+            continue;
         }
+        tests.extend(is_using.then(|| Scalar::IsIn.call([left.clone(), right.clone()])));
+        let function = if is_using { Scalar::Hash } else { Scalar::Identity };
+        for key in [left, right] {
+            *key = function.call([std::mem::take(key)]);
+        }
+        join.join_constraint = JoinConstraint::On;
     }
+    join.filter = conjunction(tests);
     Ok(join)
 }
 
@@ -132,13 +178,9 @@ fn convert_member(own: DataType, member: Expr, wanted: &DataType) -> Result<Expr
         (Class::Dynamic, Class::Dynamic) => cast(member, wanted.clone()),
         (_, Class::Dynamic) => cast(Scalar::Dynamic.call([member]), wanted.clone()),
         (Class::Dynamic, Class::Text) => Scalar::Text.call([member]),
-        (Class::Dynamic, Class::Time) => Scalar::Time.call([member]),
-        (Class::Dynamic, Class::Boolean) => !Scalar::IsIn.call([member, lit(false)]),
         (Class::Dynamic, Class::Float) => Scalar::Float.call([member]),
         (Class::Dynamic, _) => {
-            return plan_err!(
-                "the sides of UNION have columns of different types; name the columns instead of *, or cast them"
-            );
+            return plan_err!("the sides of UNION have columns of different types; cast them to one type");
         }
         _ => member,
     })

@@ -66,8 +66,8 @@ fn describe(scan: &Scan, question: &TableQuestion) -> Vec<String> {
             MeasureKind::Values | MeasureKind::Unspecified => "count of values",
             MeasureKind::Numbers => "count of numbers",
             MeasureKind::Sum => "sum",
-            MeasureKind::Min | MeasureKind::First => "minimum",
-            MeasureKind::Max | MeasureKind::Last => "maximum",
+            MeasureKind::Min | MeasureKind::MinValue => "minimum",
+            MeasureKind::Max | MeasureKind::MaxValue => "maximum",
         };
         steps.push(format!("with {}: the {kind} of {}", measure_name(index), name(measure.column)));
     }

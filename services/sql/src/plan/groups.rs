@@ -18,6 +18,7 @@ use datafusion::logical_expr::expr::{AggregateFunction, Case};
 use datafusion::logical_expr::{AggregateUDF, Expr, ExprSchemable, cast, lit};
 use larch_proto::sql::MeasureKind;
 use larch_types::Span;
+use larch_values::Extreme;
 
 use super::chain::{column, column_name};
 use super::conditions::{field_column, number_column};
@@ -64,8 +65,8 @@ impl Groups {
         }
         let filter = params.filter.as_deref();
         filter.map_or(Some(()), |filter| self.add_keys(filter))?;
-        let is_least = func.name() == "min";
-        match (func.name(), extreme_measure(value, is_least), column_name(value) == Some(TIMESTAMP)) {
+        let is_min = func.name() == "min";
+        match (func.name(), extreme_measure(value, is_min), column_name(value) == Some(TIMESTAMP)) {
             ("min" | "max", Some((kind, name)), _) => {
                 let extremes = with_column(value, &self.measure(kind, name))?;
                 Some(self.add(Arc::clone(func), extremes, filter))
@@ -156,12 +157,13 @@ impl Groups {
 }
 
 /// The measure for the argument of `min` or `max`, and its column.
-fn extreme_measure(value: &Expr, is_least: bool) -> Option<(MeasureKind, &str)> {
-    let ranked = Scalar::Rank.arguments(value).and_then(<[Expr]>::first);
+fn extreme_measure(value: &Expr, is_min: bool) -> Option<(MeasureKind, &str)> {
+    let extreme = if is_min { Extreme::Min } else { Extreme::Max };
+    let ranked = Scalar::Rank(extreme).arguments(value).and_then(<[Expr]>::first);
     if let Some(name) = number_column(ranked.unwrap_or(value)) {
-        return Some((if is_least { MeasureKind::Min } else { MeasureKind::Max }, name));
+        return Some((if is_min { MeasureKind::Min } else { MeasureKind::Max }, name));
     }
-    Some((if is_least { MeasureKind::First } else { MeasureKind::Last }, field_column(ranked?)?))
+    Some((if is_min { MeasureKind::MinValue } else { MeasureKind::MaxValue }, field_column(ranked?)?))
 }
 
 /// Replaces the only column of an expression.

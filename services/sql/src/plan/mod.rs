@@ -56,8 +56,7 @@ pub(crate) fn plan_query(
     if max_rows.is_some() {
         plan = plan.limit(0, max_rows)?;
     }
-    let plan =
-        plan.build()?.transform_up_with_subqueries(|node| equality::compare_values(node, connection))?.data;
+    let plan = equality::compare_values(plan.build()?, state, connection)?;
     // Pushdown does the rest for them, and further passes would take as long as a lookup by id.
     if has_one_scan(&plan)? {
         state.config_mut().options_mut().optimizer.max_passes = 1;

@@ -8,6 +8,7 @@ use datafusion::logical_expr::expr::{AggregateFunction, WindowFunction};
 use datafusion::logical_expr::{
     AggregateUDF, Expr, SortExpr, WindowFrameBound, WindowFrameUnits, WindowFunctionDefinition,
 };
+use larch_values::Extreme;
 
 use super::alternatives::unify;
 use super::operand::Operand;
@@ -28,8 +29,8 @@ pub(super) fn convert_window(mut call: WindowFunction, context: &Context<'_>) ->
     let has_offset = [&frame.start_bound, &frame.end_bound]
         .iter()
         .any(|bound| !bound.is_unbounded() && **bound != WindowFrameBound::CurrentRow);
-    let is_untyped = params.order_by.iter().any(|key| Scalar::SortKey.arguments(&key.expr).is_some());
-    if frame.units == WindowFrameUnits::Range && has_offset && is_untyped {
+    let is_dynamic = params.order_by.iter().any(|key| Scalar::SortKey.arguments(&key.expr).is_some());
+    if frame.units == WindowFrameUnits::Range && has_offset && is_dynamic {
         return plan_err!(
             "RANGE with an offset needs an order of one type; cast its key with ::float or ::timestamp"
         );
@@ -77,7 +78,8 @@ fn convert_arguments(
     let is_ranked = matches!(function.name(), "min" | "max") && value.class == Class::Dynamic;
     let watched = |scalar: Scalar, value: Operand| scalar.call_with_warnings(value.expr, context.connection);
     *first = match (function.name(), value.class) {
-        _ if is_ranked => watched(Scalar::Rank, value),
+        ("min", _) if is_ranked => watched(Scalar::Rank(Extreme::Min), value),
+        ("max", _) if is_ranked => watched(Scalar::Rank(Extreme::Max), value),
         ("min" | "max" | "first_value" | "last_value", _) => value.expr,
         ("count", _) if !is_distinct => value.expr,
         // DataFusion would count -0 and 0 as two.

@@ -1,8 +1,7 @@
 //! Gives one type to values of which a function or `CASE` chooses one.
 
-use datafusion::common::ScalarValue;
 use datafusion::error::Result;
-use datafusion::logical_expr::{Case, Expr, cast, lit};
+use datafusion::logical_expr::{Case, Expr, cast};
 use larch_values::{Value, equals};
 
 use super::Context;
@@ -50,11 +49,6 @@ pub(super) fn unify(alternatives: Vec<Operand>) -> Vec<Expr> {
     alternatives.into_iter().map(convert).collect()
 }
 
-/// A literal has no type, so that `coalesce(took, '0')` sorts among numbers.
 fn into_dynamic(one: Operand) -> Expr {
-    match one.literal_text() {
-        Some(text) => lit(ScalarValue::Binary(Some(Value::Untyped(text).to_bytes()))),
-        None if one.class == Class::Dynamic => one.expr,
-        None => Scalar::Dynamic.call([one.expr]),
-    }
+    if one.class == Class::Dynamic { one.expr } else { Scalar::Dynamic.call([one.expr]) }
 }

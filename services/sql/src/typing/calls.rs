@@ -4,16 +4,19 @@ use datafusion::arrow::datatypes::DataType;
 use datafusion::common::{ScalarValue, plan_err};
 use datafusion::error::Result;
 use datafusion::functions::core::expr_fn::coalesce;
-use datafusion::functions::math::expr_fn::floor;
+use datafusion::functions::math::expr_fn::{abs, floor};
+use datafusion::functions::string::expr_fn::replace;
 use datafusion::logical_expr::expr::ScalarFunction;
 use datafusion::logical_expr::{Case, Expr, ExprSchemable, Operator, binary_expr, cast, lit, try_cast};
 
 use super::alternatives::unify;
 use super::operand::Operand;
-use super::operators::negate;
 use super::{Context, comparisons};
 use crate::columns::COMPUTED;
 use crate::functions::{Class, Scalar};
+
+/// Times have 64 bits of nanoseconds. `to_timestamp` would give the last of them for all larger numbers.
+const MAX_SECONDS: f64 = i64::MAX as f64 / 1e9;
 
 pub(super) fn convert_cast(value: Operand, to: &DataType) -> Result<Expr> {
     Ok(match (Class::of(to), value.class) {
@@ -69,21 +72,31 @@ pub(super) fn convert_call(call: ScalarFunction, context: &Context<'_>) -> Resul
             func.call(vec![only_if(binary_expr(value.clone(), op, lit(0.0)), value)])
         }
         ("to_timestamp", [value]) if value.class == Class::Dynamic => {
-            coalesce(vec![func.call(vec![value.clone().into_float()]), value.clone().into_time()])
+            let seconds = value.clone().into_float();
+            let in_range = only_if(abs(seconds.clone()).lt(lit(MAX_SECONDS)), seconds);
+            coalesce(vec![func.call(vec![in_range]), Scalar::Time.call([value.clone().into_text()])])
+        }
+        // DataFusion would give all minutes of the difference, and other databases those beyond its hours.
+        ("date_part", [part, value]) if value.class == Class::Duration && !is_epoch(part) => {
+            return plan_err!(
+                "only epoch can be extracted from a difference of times; divide it by a length such as 1m"
+            );
+        }
+        ("character_length", [value]) if value.class == Class::Dynamic => {
+            Scalar::Length.call([value.expr.clone()])
+        }
+        // DataFusion would take `$1` for a group, as well as `\1`.
+        ("regexp_replace", [_, _, _, ..]) => {
+            let mut texts: Vec<Expr> = arguments.into_iter().map(Operand::into_text).collect();
+            texts[2] = replace(std::mem::take(&mut texts[2]), lit("$"), lit("$$"));
+            func.call(texts)
         }
         // The difference of two fields is in seconds already.
-        ("date_part", [part, value])
-            if value.data_type == COMPUTED
-                && part.literal_text().is_some_and(|part| part.eq_ignore_ascii_case("epoch")) =>
-        {
-            coalesce(vec![
-                value.clone().into_float(),
-                func.call(vec![part.expr.clone(), value.clone().into_time()]),
-            ])
-        }
-        ("abs", [value]) if value.is_loose() => {
-            Scalar::Greatest.call([value.clone().into_number(), negate(value.clone())])
-        }
+        ("date_part", [part, value]) if value.data_type == COMPUTED && is_epoch(part) => coalesce(vec![
+            value.clone().into_float(),
+            func.call(vec![part.expr.clone(), value.clone().into_time()]),
+        ]),
+        ("abs", [value]) if value.is_loose() => Scalar::Abs.call([value.expr.clone()]),
         _ => {
             let arguments = arguments.into_iter().enumerate();
             func.call(arguments.map(|(index, argument)| convert_argument(name, index, argument)).collect())
@@ -113,6 +126,10 @@ fn convert_argument(function: &str, index: usize, argument: Operand) -> Expr {
         }
         _ => argument.into_text(),
     }
+}
+
+fn is_epoch(part: &Operand) -> bool {
+    part.literal_text().is_some_and(|part| part.eq_ignore_ascii_case("epoch"))
 }
 
 fn only_if(condition: Expr, value: Expr) -> Expr {

@@ -3,14 +3,13 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use datafusion::arrow::datatypes::DataType;
 use datafusion::error::Result;
 use datafusion::functions::core::expr_fn::coalesce;
 use datafusion::logical_expr::expr::InSubquery;
-use datafusion::logical_expr::{Expr, LogicalPlanBuilder, Operator, binary_expr, lit};
+use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, Operator, binary_expr, lit};
 
 use super::Context;
-use super::operand::Operand;
+use super::operand::{Operand, computes_number};
 use crate::functions::{Class, Scalar};
 
 pub(super) fn compare(left: Operand, op: Operator, right: Operand) -> Expr {
@@ -23,9 +22,15 @@ pub(super) fn compare(left: Operand, op: Operator, right: Operand) -> Expr {
         return binary_expr(convert(left), op, convert(right));
     }
     let is_order = matches!(op, Operator::Lt | Operator::LtEq | Operator::Gt | Operator::GtEq);
-    if !is_order && is_join(&left.expr, &right.expr) {
-        let classes = [left.class, right.class];
-        return binary_expr(join_key(left, classes), op, join_key(right, classes));
+    if op == Operator::Eq
+        && (is_correlated(&left.expr, &right.expr) || is_correlated(&right.expr, &left.expr))
+    {
+        let has_numbers = is_numeric(&left) || is_numeric(&right);
+        return subquery_key(left, has_numbers).eq(subquery_key(right, has_numbers));
+    }
+    if matches!(op, Operator::Eq | Operator::IsNotDistinctFrom) && is_join(&left.expr, &right.expr) {
+        let [own, other] = [&left, &right].map(|side| Scalar::Hash.call([side.expr.clone()]));
+        return binary_expr(own, op, other).and(equality(left.expr, op, right.expr));
     }
     // Pushdown expects the column on the left.
     if let Some(swapped) = op.swap().filter(|_| !left.expr.any_column_refs() && right.expr.any_column_refs())
@@ -35,10 +40,18 @@ pub(super) fn compare(left: Operand, op: Operator, right: Operand) -> Expr {
     if is_order {
         return binary_expr(Scalar::Compare.call([left.expr, right.expr]), op, lit(0_i64));
     }
-    let mut is_equal = Scalar::IsIn.call([left.expr.clone(), right.expr.clone()]);
-    if matches!(op, Operator::IsDistinctFrom | Operator::IsNotDistinctFrom) {
-        is_equal = coalesce(vec![is_equal, left.expr.is_null().and(right.expr.is_null())]);
-    }
+    equality(left.expr, op, right.expr)
+}
+
+/// For `=`, `<>` and `IS DISTINCT FROM`.
+fn equality(left: Expr, op: Operator, right: Expr) -> Expr {
+    let is_equal = match op {
+        Operator::Eq | Operator::NotEq => Scalar::IsIn.call([left, right]),
+        _ => coalesce(vec![
+            Scalar::IsIn.call([left.clone(), right.clone()]),
+            left.is_null().and(right.is_null()),
+        ]),
+    };
     if matches!(op, Operator::Eq | Operator::IsNotDistinctFrom) { is_equal } else { !is_equal }
 }
 
@@ -60,10 +73,14 @@ pub(super) fn convert_in_subquery(mut search: InSubquery, context: &Context<'_>)
     let member = Operand::new(Expr::Column(column), plan.schema())?;
     let value = context.operand((*search.expr).clone())?;
     if needs_values(&value, &member) {
-        let classes = [value.class, member.class];
-        let keys = LogicalPlanBuilder::from(plan).project([join_key(member, classes).alias("#member")])?;
+        let is_computed = |output: &Expr| computes_number(&output.clone().unalias());
+        let has_numbers = is_numeric(&value)
+            || is_numeric(&member)
+            || matches!(&*plan, LogicalPlan::Projection(outputs) if outputs.expr.iter().any(is_computed));
+        let keys =
+            LogicalPlanBuilder::from(plan).project([subquery_key(member, has_numbers).alias("#member")])?;
         search.subquery.subquery = Arc::new(keys.build()?);
-        *search.expr = join_key(value, classes);
+        *search.expr = subquery_key(value, has_numbers);
     }
     Ok(Expr::InSubquery(search))
 }
@@ -72,7 +89,7 @@ pub(super) fn convert_in_subquery(mut search: InSubquery, context: &Context<'_>)
 fn needs_values(left: &Operand, right: &Operand) -> bool {
     let is_unfit = |own: &Operand, other: &Operand| match (own.class, other.class) {
         (Class::Dynamic, _) => true,
-        (Class::Text, Class::Time) => own.literal_text().is_none(),
+        (Class::Text, Class::Time) => own.literal_text().is_none() || own.is_distant_time(),
         (Class::Text, Class::Integer | Class::Float | Class::Boolean | Class::Duration) => true,
         (Class::Boolean | Class::Duration, other) => other.is_number(),
         _ => false,
@@ -80,19 +97,22 @@ fn needs_values(left: &Operand, right: &Operand) -> bool {
     is_unfit(left, right) || is_unfit(right, left)
 }
 
-/// Only an equality of keys can use a hash table.
+/// Whether they come from different tables. DataFusion then needs an equality of keys for its hash table.
 fn is_join(left: &Expr, right: &Expr) -> bool {
     let [own, other] = [left, right]
         .map(|side| BTreeSet::from_iter(side.column_refs().into_iter().map(|column| &column.relation)));
-    let is_correlated = |inner: &BTreeSet<_>, outer: &Expr| !inner.is_empty() && outer.contains_outer();
-    (!own.is_empty() && !other.is_empty() && own.is_disjoint(&other))
-        || is_correlated(&own, right)
-        || is_correlated(&other, left)
+    !own.is_empty() && !other.is_empty() && own.is_disjoint(&other)
 }
 
-/// `classes` are those of both sides.
-fn join_key(side: Operand, classes: [Class; 2]) -> Expr {
-    let has_numbers = classes.iter().any(|class| class.is_number() || *class == Class::Boolean);
-    let is_converted = has_numbers && side.data_type != DataType::Int64;
-    Scalar::Identity.call([if is_converted { side.into_number() } else { side.expr }])
+fn is_correlated(inner: &Expr, outer: &Expr) -> bool {
+    inner.any_column_refs() && outer.contains_outer()
+}
+
+fn is_numeric(side: &Operand) -> bool {
+    side.is_number() || side.class == Class::Boolean
+}
+
+/// DataFusion turns a subquery into groups, which allow no further test.
+fn subquery_key(side: Operand, has_numbers: bool) -> Expr {
+    Scalar::Identity.call([if has_numbers { side.into_number() } else { side.expr }])
 }

@@ -21,7 +21,7 @@ use std::sync::Arc;
 use datafusion::common::{DFSchema, plan_err};
 use datafusion::error::Result;
 use datafusion::logical_expr::planner::{ExprPlanner, PlannerResult, RawBinaryExpr};
-use datafusion::logical_expr::{BinaryExpr, Expr, Like, Operator};
+use datafusion::logical_expr::{BinaryExpr, Expr, Like, Operator, lit};
 use datafusion::sql::sqlparser::ast::BinaryOperator as Op;
 
 use crate::connection::Connection;
@@ -103,10 +103,11 @@ impl Context<'_> {
 /// Lets DataFusion sort values in their order.
 pub(crate) fn sort_key(expr: Expr, schema: &DFSchema, connection: &Arc<Connection>) -> Result<Expr> {
     let key = Operand::new(expr, schema)?;
-    Ok(if key.class == Class::Dynamic {
-        Scalar::SortKey.call_with_warnings(key.expr, connection)
-    } else {
-        key.expr
+    Ok(match key.class {
+        Class::Dynamic => Scalar::SortKey.call_with_warnings(key.expr, connection),
+        // The sum turns -0 into 0, which DataFusion would sort behind it.
+        Class::Float => key.expr + lit(0.0),
+        _ => key.expr,
     })
 }
 
@@ -118,7 +119,8 @@ pub(crate) fn group_key(expr: Expr, schema: &DFSchema) -> Result<Expr> {
 
 /// Its operands are converted already.
 fn convert_node(expr: Expr, context: &Context<'_>) -> Result<Expr> {
-    Ok(match expr {
+    // A function that is called by a second name has that as its alias.
+    Ok(match expr.unalias() {
         Expr::ScalarFunction(call) => calls::convert_call(call, context)?,
         Expr::AggregateFunction(call) => aggregates::convert_aggregate(call, context)?,
         Expr::WindowFunction(call) => aggregates::convert_window(*call, context)?,

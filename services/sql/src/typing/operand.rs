@@ -4,9 +4,10 @@ use datafusion::arrow::datatypes::DataType;
 use datafusion::common::DFSchema;
 use datafusion::error::Result;
 use datafusion::logical_expr::{Expr, ExprSchemable, cast, lit};
+use larch_values::Time;
 
 use crate::columns::TIME;
-use crate::functions::{Class, Scalar};
+use crate::functions::{Arithmetic, Class, Scalar};
 
 #[derive(Clone)]
 pub(super) struct Operand {
@@ -28,6 +29,16 @@ impl Operand {
     /// Whether only its values tell which type it stands for.
     pub(super) const fn is_loose(&self) -> bool {
         matches!(self.class, Class::Dynamic | Class::Text)
+    }
+
+    /// Also true for a computed value that can only be a number.
+    pub(super) fn is_number(&self) -> bool {
+        self.class.is_number() || computes_number(&self.expr)
+    }
+
+    /// Whether it is a literal such as `'9999-12-31'`, which the type of times cannot hold.
+    pub(super) fn is_distant_time(&self) -> bool {
+        self.literal_text().and_then(Time::parse).is_some_and(|time| i64::try_from(time.0).is_err())
     }
 
     /// Gives a plain NULL a type that holds any value.
@@ -72,11 +83,20 @@ impl Operand {
     /// A literal that is no time is a mistake, and fails.
     pub(super) fn into_time(self) -> Expr {
         match self.literal_text() {
-            Some(text) if larch_values::Time::parse(text).is_none() => cast(self.expr, TIME),
+            Some(text) if Time::parse(text).is_none() || self.is_distant_time() => cast(self.expr, TIME),
             _ if self.is_loose() => Scalar::Time.call([self.expr]),
             _ => self.expr,
         }
     }
+}
+
+pub(super) fn computes_number(expr: &Expr) -> bool {
+    use Arithmetic::{Add, Multiply, Remainder, Subtract};
+    let arithmetic = [Add, Subtract, Multiply, Remainder].map(Scalar::Arithmetic);
+    arithmetic
+        .into_iter()
+        .chain([Scalar::Number, Scalar::Abs])
+        .any(|function| function.arguments(expr).is_some())
 }
 
 pub(crate) fn literal_text(expr: &Expr) -> Option<&str> {

@@ -22,8 +22,8 @@ pub(super) fn convert(left: Operand, op: Operator, right: Operand) -> Result<Exp
     }
     let left = read_length(left, op, &right);
     let right = read_length(right, op, &left);
-    let left = read_elapsed(left, &right);
-    let right = read_elapsed(right, &left);
+    let left = read_elapsed(left, op, &right);
+    let right = read_elapsed(right, op, &left);
     check_types(&left, op, &right)?;
     check_types(&right, op, &left)?;
     let arithmetic = match op {
@@ -69,9 +69,11 @@ pub(super) fn negate(value: Operand) -> Expr {
 }
 
 /// `ended - started` can be compared with an interval, if its values turn out to be times.
-fn read_elapsed(own: Operand, other: &Operand) -> Operand {
+fn read_elapsed(own: Operand, op: Operator, other: &Operand) -> Operand {
     let times = Scalar::Arithmetic(Arithmetic::Subtract).arguments(&own.expr);
-    match times.filter(|_| own.class == Class::Dynamic && other.class == Class::Interval) {
+    match times
+        .filter(|_| own.class == Class::Dynamic && other.class == Class::Interval && op != Operator::Multiply)
+    {
         Some(times) => Operand {
             expr: Scalar::Elapsed.call(times.to_vec()),
             data_type: DataType::Duration(TimeUnit::Nanosecond),
@@ -109,7 +111,7 @@ fn check_types(own: &Operand, op: Operator, other: &Operand) -> Result<()> {
     let is_field = other.is_loose() && other.literal_text().is_none();
     let is_scaled = matches!(op, Operator::Multiply | Operator::Divide);
     match own.class {
-        Class::Time if is_scaled || (other.class.is_number() && own.data_type != DataType::Date32) => {
+        Class::Time if is_scaled || (other.is_number() && own.data_type != DataType::Date32) => {
             plan_err!(
                 "a time cannot meet a number; use a length such as 1h, or convert with from_unixtime() or to_unixtime()"
             )
