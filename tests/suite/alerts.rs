@@ -3,10 +3,11 @@
 
 use std::path::Path;
 
+use larch_testkit::http::with_query;
 use larch_testkit::process::{ServerProcess, with_config};
 use larch_tests::{Cluster, ReceivedRequest, Receiver, binary, node, now, push_json};
 use larch_types::Timestamp;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 const RULES: &str = r#"
 groups:
@@ -111,6 +112,38 @@ fn alerts_and_samples_survive_a_crash() {
     assert_eq!(pending_since(&larch), pending);
     assert!(alerts(&requests, "StillPending").is_empty());
     larch.stop();
+}
+
+/// The history of an alert has its name, so it contains the word that the rule searches for.
+#[test]
+fn only_selectors_that_name_the_history_match_it() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let alertmanager = Receiver::start();
+    let ruler = format!(
+        "alert_history: true, resend_delay: 1s, alertmanager_url: 'http://{}'",
+        alertmanager.address()
+    );
+    let larch = start_firing(folder.path(), &ruler);
+    let panics = r#"sum(count_over_time({service_name=~".+"} |~ "(?i)panic" [1h]))"#;
+    let changes = r#"sum(count_over_time({service_name="alert-history"} |= "Panic" [1h]))"#;
+    let annotations =
+        json!({"value": "{{ $value }}", "queried": format!("{{{{ query `{panics}` | first | value }}}}")});
+    let rules = json!([
+        {"alert": "Panic", "expr": panics, "annotations": annotations},
+        {"alert": "Changed", "expr": format!("{panics} and {changes}"), "annotations": annotations},
+    ]);
+    let group = json!({"name": "panics", "interval": "1s", "rules": rules});
+    assert_eq!(larch.request("POST", "/loki/api/v1/rules/n", &[], &group.to_string()).status, 202);
+    push(&larch, &[(now().nanos(), "panic: out of crates")]);
+
+    let before = alertmanager.wait_until(|requests| !alerts(requests, "Changed").is_empty()).len();
+    let requests = alertmanager.wait_until(|requests| alerts(&requests[before..], "Panic").len() >= 2);
+    for alert in [alerts(&requests, "Panic"), alerts(&requests, "Changed")].concat() {
+        assert_eq!(alert["annotations"], json!({"value": "1", "queried": "1"}), "{alert}");
+    }
+    let all_streams =
+        with_query("/loki/api/v1/query_range", [("query", r#"{service_name=~".+"} |= "Panic""#)]);
+    assert!(larch.get(&all_streams).body.contains("alert-history"), "people still see the history");
 }
 
 /// A ruler is killed, comes back, and then the other one stops. The groups move each time.
@@ -313,9 +346,8 @@ fn samples(request: &ReceivedRequest) -> Vec<u8> {
 }
 
 fn push(larch: &ServerProcess, lines: &[(i64, &str)]) {
-    let values: Vec<Value> =
-        lines.iter().map(|(time, line)| serde_json::json!([time.to_string(), line])).collect();
-    let stream = serde_json::json!({"stream": {"app": "checkout"}, "values": values});
+    let values: Vec<Value> = lines.iter().map(|(time, line)| json!([time.to_string(), line])).collect();
+    let stream = json!({"stream": {"app": "checkout"}, "values": values});
     let answer = push_json(&mut larch.client(), None, &[stream]).expect("an answer");
     assert_eq!(answer.status, 204, "{answer:?}");
 }

@@ -1,7 +1,7 @@
 //! Retention of a tenant's streams, compiled from its limits.
 
 use larch_logql::{LabelMatcher, parse_any_selector};
-use larch_types::{Labels, Span, Timestamp};
+use larch_types::{Labels, Matcher, Span, Timestamp};
 
 use crate::LimitsSettings;
 
@@ -18,7 +18,7 @@ pub struct Retention {
 struct StreamPeriod {
     priority: i64,
     period: Span,
-    matchers: Vec<LabelMatcher>,
+    matchers: Vec<(Matcher, LabelMatcher)>,
 }
 
 /// A selector in `retention_stream` is invalid.
@@ -35,10 +35,11 @@ impl Retention {
         let mut streams = Vec::with_capacity(limits.retention_stream.len());
         for stream in &limits.retention_stream {
             let invalid = |problem| InvalidRetention { selector: stream.selector.clone(), problem };
-            let matchers =
-                parse_any_selector(&stream.selector).map_err(|error| invalid(error.to_string()))?;
-            let matchers: Result<Vec<_>, _> = matchers.iter().map(LabelMatcher::new).collect();
-            let matchers = matchers.map_err(|error| invalid(error.to_string()))?;
+            let mut matchers = Vec::new();
+            for matcher in parse_any_selector(&stream.selector).map_err(|error| invalid(error.to_string()))? {
+                let compiled = LabelMatcher::new(&matcher).map_err(|error| invalid(error.to_string()))?;
+                matchers.push((matcher, compiled));
+            }
             streams.push(StreamPeriod { priority: stream.priority, period: stream.period, matchers });
         }
         streams.sort_by_key(|stream| (std::cmp::Reverse(stream.priority), stream.period));
@@ -63,12 +64,22 @@ impl Retention {
 
     /// Rows of the stream before this time have expired. `None` if they are kept forever.
     pub fn expiry(&self, labels: &Labels, now: Timestamp) -> Option<Timestamp> {
-        let matches = |matcher: &LabelMatcher| {
+        let matches = |(_, matcher): &(Matcher, LabelMatcher)| {
             matcher.matches(labels.get(matcher.name()).unwrap_or_default().as_bytes())
         };
         let own = self.streams.iter().find(|stream| stream.matchers.iter().all(matches));
         let period = own.map_or(self.default, |stream| stream.period);
         (!period.is_zero()).then(|| now.minus(period))
+    }
+
+    /// Selectors that together match all streams whose rows of this time have expired. An empty one matches every stream.
+    pub fn expired_selectors(&self, time: Timestamp, now: Timestamp) -> Vec<&[(Matcher, LabelMatcher)]> {
+        let has_expired = |period: Span| !period.is_zero() && time < now.minus(period);
+        if has_expired(self.default) {
+            return vec![&[]];
+        }
+        let expired = self.streams.iter().filter(|stream| has_expired(stream.period));
+        expired.map(|stream| stream.matchers.as_slice()).collect()
     }
 
     /// Whether all streams have the same period, so that labels do not matter.

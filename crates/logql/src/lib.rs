@@ -49,6 +49,7 @@ mod regexes;
 mod row_filter;
 /// Its types share names with the AST nodes that they execute.
 pub mod stage;
+mod watch;
 
 pub use analysis::{
     FOLD_VARIANTS, FilterNeedles, LabelNeed, LabelNeedle, LineSearch, Merge, NeedleKind, NoNeedle, Reach,
@@ -88,3 +89,4 @@ pub use regex::{
 };
 pub use regexes::{check_matcher_regexes, matcher_regex_bytes, needs_automaton};
 pub use row_filter::RowFilter;
+pub use watch::EvaluationWatch;

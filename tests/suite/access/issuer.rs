@@ -38,6 +38,8 @@ pub(super) struct Books {
     pub(super) is_down: bool,
     /// The answer of the endpoint for user info. Null refuses it.
     pub(super) user_info: Value,
+    /// The access token of logins. By default it is no JWT.
+    pub(super) access_token: Option<String>,
     /// The paths of all requests.
     pub(super) requests: Vec<String>,
     /// For each unused code, the parameters of its login and its ID token.
@@ -165,7 +167,8 @@ impl Books {
             Some((asked, token))
                 if asked["code_challenge"] == challenge && asked["redirect_uri"] == sent["redirect_uri"] =>
             {
-                (200, json!({"id_token": token, "access_token": "opaque"}))
+                let access_token = self.access_token.as_deref().unwrap_or("opaque");
+                (200, json!({"id_token": token, "access_token": access_token}))
             }
             _ => (400, json!({"error": "invalid_grant"})),
         }

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use larch_testkit::jwt::SigningKey;
+
 use super::issuer::{Issuer, form};
 use super::*;
 
@@ -241,4 +243,29 @@ fn a_login_outlasts_an_outage_of_the_provider() {
     site.issuer.books.lock().is_down = true;
     check(&late.open("cross-site", &back), 502, "Try again");
     check(&early.whoami(), 200, "ann@example.com");
+}
+
+/// Keycloak puts roles only there.
+#[test]
+fn claims_come_from_the_access_token_if_it_is_the_providers_and_the_persons() {
+    let mut site = Site::start();
+    let issuer = site.issuer.clone();
+    let groups_with = |access_token: String, of_id_token: Value| {
+        issuer.books.lock().access_token = Some(access_token);
+        let answer = site.logged_in(&json!({"realm": of_id_token})).whoami();
+        serde_json::from_str::<Value>(&answer.body).expect("JSON")["groups"].to_string()
+    };
+    let admin = json!({"aud": "account", "realm": {"roles": ["admin"]}});
+    assert_eq!(groups_with(issuer.token(&admin), Value::Null), r#"["admin"]"#);
+    assert_eq!(groups_with(issuer.token(&admin), json!({"roles": ["developers"]})), r#"["developers"]"#);
+    for token in [
+        SigningKey(2).sign(&issuer.claims(&json!({}))),
+        issuer.token(&json!({"sub": "bob"})),
+        issuer.token(&json!({"iss": "https://other.example.com"})),
+    ] {
+        let groups = groups_with(token, Value::Null);
+        assert!(!groups.contains("developers"), "{groups}");
+    }
+    let warning = site.server.larch.wait_for_line("a login lacks");
+    assert!(warning.contains("realm.roles") && warning.contains("access.oidc.groups_claim"), "{warning}");
 }

@@ -45,6 +45,22 @@ fn a_token_has_the_grants_of_its_groups_for_its_tenants() {
 }
 
 #[test]
+fn absent_claims_cause_a_few_warnings() {
+    let issuer = Issuer::start();
+    let server = issuer.guard("", "");
+    check(&whoami(&server, &issuer.token(&json!({"sub": "complete"}))), 200, "");
+    for number in 0..20 {
+        check(&whoami(&server, &issuer.token(&json!({"tenant": null, "jti": number}))), 200, "");
+    }
+    let (_, log) = server.larch.stop();
+    let warnings = Vec::from_iter(log.iter().filter(|line| line.contains("a token lacks")));
+    assert!((1..=2).contains(&warnings.len()), "{warnings:?}");
+    for warning in warnings {
+        assert!(warning.contains("access.oidc.tenant_claim") && warning.contains("subject=ann"), "{warning}");
+    }
+}
+
+#[test]
 fn wrong_tokens_are_refused() {
     let issuer = Issuer::start();
     let server = issuer.guard("", "");

@@ -170,6 +170,16 @@ fn the_policy_header_only_narrows() {
     assert_eq!(read(&Tenancy::Granted, &mistyped, &grants).unwrap_err().kind(), ErrorKind::Invalid);
 }
 
+/// Matchers run in their order, so a regex of the header must not come before a matcher of the grant.
+#[test]
+fn the_matchers_of_a_grant_come_before_those_of_the_header() {
+    let headers = headers(b"a", &[r#"a:{app=~"s.*"}"#]);
+    let access = Tenancy::Granted.read_access(&headers, &granted(&[r#"{env=~"d.*"}"#])).unwrap();
+    let policy = access.policy(&"a".parse().unwrap());
+    let names = Vec::from_iter(policy.selectors().unwrap()[0].matchers.iter().map(|matcher| &matcher.name));
+    assert_eq!(names, ["env", "service_name", "__aggregated_metric__", "__pattern__", "app"]);
+}
+
 #[test]
 fn the_policy_header_applies_to_reads_without_access_control() {
     let (headers, none) = (headers(b"a", &[r#"a:{env="dev"}"#]), Extensions::new());

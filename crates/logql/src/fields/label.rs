@@ -29,6 +29,12 @@ impl NeededLabel {
         self.unwrap.is_some()
     }
 
+    /// Whether a verdict runs a regex, or a function such as `ip` or `duration`.
+    pub fn runs_functions(&self) -> bool {
+        !self.tests.iter().all(LabelFilter::is_comparison)
+            || self.unwrap.as_ref().is_some_and(|unwrap| !unwrap.is_of_numbers())
+    }
+
     /// `None` if the value causes an error.
     #[inline]
     pub fn verdict(&self, value: &[u8]) -> Option<Verdict> {

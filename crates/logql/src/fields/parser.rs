@@ -10,6 +10,7 @@ use crate::build;
 use crate::error::ParseError;
 use crate::pattern::{Pattern, PatternPart};
 use crate::stage::{CompiledStage, Hints, JsonPath, Row};
+use crate::watch::record_evaluation;
 
 /// The value of an extraction whose path is not in the line. That differs from an empty value if the label exists already.
 const MISSING: &[u8] = b"\xffmissing";
@@ -64,6 +65,7 @@ impl FieldParser {
 
     /// The names and values of the labels in a line. `None` if the line causes an error.
     pub fn labels(&self, line: &[u8], budget: &Arc<QueryBudget>) -> Option<Vec<(String, Vec<u8>)>> {
+        record_evaluation(line);
         let stream = Labels::default();
         let mut row = Row::within(Timestamp::EPOCH, budget);
         row.load(&stream, Timestamp::EPOCH, line);

@@ -11,6 +11,7 @@ use crate::regex::parse::parse;
 use crate::regex::shape::Shape;
 use crate::regex::size::{MAX_SIZE, RegexSize};
 use crate::regex::syntax::required;
+use crate::watch::record_evaluation;
 
 /// Maximum program size of one regex, ten times the size of typical regexes.
 const MAX_PROGRAM_BYTES: usize = 10 << 20;
@@ -99,7 +100,18 @@ impl Regex {
         }
     }
 
+    /// Whether it only compares whole texts, like `api|web`, or asks for any text, like `.+`. Other regexes can tell a
+    /// text that begins like a guess from one that does not.
+    pub(crate) const fn is_comparison(&self) -> bool {
+        match &self.test {
+            Test::Always | Test::NotEmpty { .. } => true,
+            Test::Anchored(shape) => !shape.open_start && !shape.open_end,
+            Test::Contains(_) | Test::ContainsAny(_) | Test::Automaton => false,
+        }
+    }
+
     pub fn is_match(&self, text: &[u8]) -> bool {
+        record_evaluation(text);
         match &self.test {
             Test::Always => true,
             Test::NotEmpty { whole, newlines } => {
@@ -133,6 +145,7 @@ impl Regex {
     /// `None` if the group did not match. Returns whether there is a match. Needs a regex made by
     /// `with_groups`.
     pub fn first_match<'t>(&self, text: &'t [u8], mut group: impl FnMut(usize, Option<&'t [u8]>)) -> bool {
+        record_evaluation(text);
         let Some(matcher) = &self.matcher else {
             return false;
         };

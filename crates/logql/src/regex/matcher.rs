@@ -35,6 +35,14 @@ impl LabelMatcher {
         &self.name
     }
 
+    /// Whether it does more than compare whole values. `api-.*` does, while `api|web` and `.+` do not.
+    pub fn is_pattern(&self) -> bool {
+        match &self.test {
+            ValueTest::Equal(_) | ValueTest::NotEqual(_) => false,
+            ValueTest::Regex(regex) | ValueTest::NotRegex(regex) => !regex.is_comparison(),
+        }
+    }
+
     pub fn matches(&self, value: &[u8]) -> bool {
         match &self.test {
             ValueTest::Equal(want) => value == &**want,

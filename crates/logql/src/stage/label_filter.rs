@@ -113,6 +113,15 @@ impl LabelFilter {
         }
     }
 
+    /// Whether `test` only compares the whole value with texts or a number.
+    pub(crate) fn is_comparison(&self) -> bool {
+        match &self.0 {
+            Condition::Text { test: TextTest::Regex { regex, .. }, .. } => regex.is_comparison(),
+            Condition::Text { .. } | Condition::Quantity { with: Quantity::Number(_), .. } => true,
+            Condition::Quantity { .. } | Condition::Ip { .. } | Condition::And(_) | Condition::Or(_) => false,
+        }
+    }
+
     /// Like `test`, for a decimal number. `None` if its text is needed.
     #[inline]
     pub(crate) fn test_number(&self, value: f64) -> Option<bool> {

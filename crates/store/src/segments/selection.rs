@@ -234,6 +234,27 @@ mod tests {
 
     use super::*;
 
+    /// Live tails select their streams one by one.
+    #[test]
+    #[cfg(debug_assertions)]
+    fn regexes_run_only_on_streams_that_the_policy_allows() {
+        let selector = |text| vec![Selector { matchers: larch_logql::parse_selector(text).unwrap() }];
+        let selection = Selection {
+            any_of: selector(r#"{pod=~"p-.+"}"#),
+            policy: AccessPolicy::AnyOf(selector(r#"{env="dev"}"#)),
+            start: Timestamp::MIN,
+            end: Timestamp::MAX,
+            shard: None,
+        };
+        let selection = StreamSelection::new(&selection).unwrap();
+        let watch = larch_logql::EvaluationWatch::start();
+        for (stream, want) in [(r#"{env="dev", pod="p-ann"}"#, true), (r#"{env="prod", pod="p-zoe"}"#, false)]
+        {
+            assert_eq!(selection.has_stream(&stream.parse().unwrap(), StreamId::of_canonical(stream)), want);
+        }
+        assert_eq!((watch.count("ann"), watch.count("zoe")), (1, 0));
+    }
+
     #[test]
     fn common_selectors_are_cheap() {
         let many = format!(r#"{{a="b"{}}}"#, r#",a!="c""#.repeat(MAX_CHEAP_TERMS));

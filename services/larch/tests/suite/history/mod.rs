@@ -6,6 +6,8 @@
 //!
 //! A failure prints its seed, which replays the same history.
 
+#[cfg(debug_assertions)]
+mod hidden;
 mod keeping;
 mod model;
 mod querying;

@@ -172,7 +172,18 @@ impl TestReaders {
     }
 
     async fn ask(&self, tenant: &TenantId, question: Question) -> Reported {
-        let (piece, reported) = self.queue.hand_out(tenant, question);
+        self.ask_with(tenant, question, |_| {}).await
+    }
+
+    /// Lets the caller change the piece, which otherwise covers all streams and days.
+    pub(crate) async fn ask_with(
+        &self,
+        tenant: &TenantId,
+        question: Question,
+        change: impl FnOnce(&mut Piece),
+    ) -> Reported {
+        let (mut piece, reported) = self.queue.hand_out(tenant, question);
+        change(&mut piece);
         let pull = self.queue.state.lock().pull.clone().expect("a querier that pulls");
         pull.send(Ok(Assignment::Piece(Box::new(piece)))).await.expect("a querier that pulls");
         reported.await.map_err(|_| CallError::new(ErrorKind::Internal, "no report"))?
