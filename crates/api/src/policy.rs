@@ -84,9 +84,9 @@ impl HeaderPolicies {
         let mut any_of = Vec::new();
         for first in granted {
             for second in &requested {
-                let mut matchers = [first.matchers.as_slice(), &second.matchers].concat();
-                matchers.sort_unstable();
-                matchers.dedup();
+                // Those of the grant come first, so that the caller's regexes see only granted streams.
+                let mut matchers = first.matchers.clone();
+                matchers.extend(second.matchers.iter().filter(|one| !first.matchers.contains(one)).cloned());
                 any_of.push(Selector { matchers });
             }
         }

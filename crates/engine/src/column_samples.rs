@@ -11,6 +11,7 @@ use crate::accumulator::{RangeAccumulator, RowCount, UniqueSample};
 use crate::chunk_reader::ChunkReader;
 use crate::columns::combinations::{ChunkColumns, Combinations};
 use crate::columns::outcomes::{OutcomeTable, codes_of};
+use crate::columns::selected::SelectedRows;
 use crate::error::ReadFailure;
 use crate::outcome::RowInput;
 use crate::outcome_key::RowOutcome;
@@ -62,7 +63,10 @@ impl<'c> ChunkReader<'c> {
         let Some(plan) = &self.plan.fields else { return Ok(None) };
         let metadata = self.uses.decode(self.chunk, None, decoder)?;
         let columns = ChunkColumns { plan, chunk: self.chunk, metadata: &metadata, budget: self.budget };
-        let Some(mut all) = Combinations::new(columns, &mut out.readings, decoder)? else { return Ok(None) };
+        let selected = listed.as_deref().map_or(SelectedRows::Spans(spans), SelectedRows::Listed);
+        let Some(mut all) = Combinations::new(columns, selected, &mut out.readings, decoder)? else {
+            return Ok(None);
+        };
         let (listed, counts_bytes) = (listed.take(), self.plan.accumulation == Accumulation::LineBytes);
         let runs = self.find_runs(spans, listed.as_deref());
         let codes = all.codes.take().map(|codes| codes_of(codes, listed.as_deref()));

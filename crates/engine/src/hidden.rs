@@ -8,9 +8,9 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use larch_limits::Retention;
-use larch_logql::{EvalError, InputRow, QueryBudget, RequiredNeedles, RowFilter, StopFlag};
+use larch_logql::{EvalError, InputRow, LabelMatcher, QueryBudget, RequiredNeedles, RowFilter, StopFlag};
 use larch_segment::{Chunk, Decoder};
-use larch_types::{ByteSize, DeleteRequestId, Labels, PushStamp, RowOrder, StreamId, Timestamp};
+use larch_types::{ByteSize, DeleteRequestId, Labels, Matcher, PushStamp, RowOrder, StreamId, Timestamp};
 
 use crate::error::ReadFailure;
 
@@ -99,6 +99,18 @@ impl HiddenRows {
     /// Whether a delete request matches rows between these times, both inclusive.
     pub fn may_be_deleted(&self, first: Timestamp, last: Timestamp) -> bool {
         self.deletes.iter().any(|delete| delete.touches(first, last))
+    }
+
+    /// Selectors that together match all streams whose rows of this time have expired. An empty one matches every stream.
+    pub fn expired_selectors(&self, time: Timestamp) -> Vec<&[(Matcher, LabelMatcher)]> {
+        self.expiry
+            .as_ref()
+            .map_or_else(Vec::new, |expiry| expiry.retention.expired_selectors(time, expiry.now))
+    }
+
+    /// The delete requests for rows between these times, both inclusive.
+    pub fn deletes_between(&self, first: Timestamp, last: Timestamp) -> impl Iterator<Item = &DeletedRows> {
+        self.deletes.iter().filter(move |delete| delete.touches(first, last))
     }
 
     /// Whether a delete request may match rows of the stream between these times, both inclusive. After a stop, no further

@@ -60,7 +60,7 @@ pub(crate) async fn find(
         .try_collect()
         .await?;
     let announced = scope.announced.clone();
-    let found = selection.run_if(selection.is_costly(), move |selection, budget| {
+    let found = selection.run_if(selection.may_be_slow(), move |selection, budget| {
         (select(&views, announced, |entry| !budget.is_stopped() && selection.may_match(entry)), views)
     });
     let (segments, views) = found.await?;

@@ -16,7 +16,7 @@ use larch_store::{DayIndexes, Deletes, Segments};
 use larch_types::{ErrorKind, TenantId};
 
 use crate::day_index::skip_segments;
-use crate::deletes;
+use crate::deletes::{self, TenantDeletes};
 use crate::live::{self, LiveSegments};
 use crate::metrics::Metrics;
 use crate::partition_queue::PartitionQueue;
@@ -99,18 +99,23 @@ impl GatewayPlanner {
     ) -> Result<(VisibleSelection, LiveSegments), CallError> {
         let (clock, threads) = (&*self.env.clock, self.deletes.threads());
         // Invalid settings expire nothing.
-        let retention = self.limits.retention(tenant).unwrap_or_default();
-        let selection =
-            VisibleSelection::compile(scope.selection.clone(), retention, clock.now(), threads, tenant)
+        let retention = || self.limits.retention(tenant).unwrap_or_default();
+        let mut selection =
+            VisibleSelection::compile(scope.selection.clone(), retention(), clock.now(), threads, tenant)
                 .await?;
+        let deletes = match self.limits.is_retention_enabled() {
+            true => deletes::load(&self.deletes, tenant, scope).await?,
+            false => TenantDeletes::default(),
+        };
+        if selection.has_patterns() {
+            selection.keep_patterns_from(HiddenRows::new(retention(), clock.now(), deletes.in_force.clone()));
+        }
         let mut live = live::find(self.segments.catalog(), clock, tenant, scope, &selection).await?;
         for partition in &live.needs_refresh {
             self.refreshes.push(tenant, *partition);
         }
-        if self.limits.is_retention_enabled() {
-            let found = deletes::find(self.reader(tenant, &selection), &self.deletes, scope, &live.segments);
-            (live.delete_requests, live.deleted) = found.await?.into_iter().unzip();
-        }
+        let found = deletes::find(self.reader(tenant, &selection), deletes, &live.segments);
+        (live.delete_requests, live.deleted) = found.await?.into_iter().unzip();
         for partition in &live.needs_snapshot {
             self.snapshots.request(tenant, *partition, clock.monotonic());
         }

@@ -9,7 +9,7 @@ use larch_store::{PossibleChunks, SegmentError, Segments, SelectedRows};
 use larch_types::TenantId;
 
 use crate::failure::failed;
-use crate::selection::VisibleSelection;
+use crate::selection::{Suspects, VisibleSelection};
 
 /// Segments that one call opens in parallel, because their footers may have to be fetched from the store.
 pub(crate) const PARALLEL_SEGMENTS: usize = 16;
@@ -29,10 +29,14 @@ pub(crate) struct OpenSegment<'e> {
 }
 
 impl SegmentReader<'_> {
-    pub(crate) async fn open<'e>(self, entry: &'e SegmentEntry) -> Result<OpenSegment<'e>, CallError> {
+    /// See [`VisibleSelection::candidates`].
+    pub(crate) async fn open_candidates<'e>(
+        self,
+        entry: &'e SegmentEntry,
+    ) -> Result<(OpenSegment<'e>, Option<Suspects>), CallError> {
         let segment = self.segments.open(self.tenant, entry).await.map_err(|error| failed(&error))?;
-        let streams = self.selection.streams(entry, &segment).await?;
-        Ok(OpenSegment { entry, segment, streams })
+        let (streams, suspects) = self.selection.candidates(entry, &segment).await?;
+        Ok((OpenSegment { entry, segment, streams }, suspects))
     }
 
     /// Returns the chunks that can have a selected row with one needle of every group.

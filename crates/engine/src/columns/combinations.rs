@@ -14,7 +14,8 @@ use larch_logql::{EvalError, FieldPlan, QueryBudget};
 use larch_segment::{ByteSet, Chunk, Decoder, Fields, OptionalTexts, SkeletonKind, Substring};
 
 use crate::columns::reading::{Field, MAX_COLUMNS, Reading, Readings};
-use crate::columns::source::Source;
+use crate::columns::selected::SelectedRows;
+use crate::columns::source::{FieldColumn, Source};
 use crate::error::ReadFailure;
 use crate::metadata::ChunkMetadata;
 use crate::outcome_key::RowKey;
@@ -31,7 +32,7 @@ pub(crate) struct ChunkColumns<'c> {
     pub(crate) budget: &'c Arc<QueryBudget>,
 }
 
-/// Rows with the same code have the same outcome, if their streams agree in the needed labels.
+/// Selected rows with the same code have the same outcome, if their streams agree in the needed labels.
 pub(crate) struct Combinations<'c> {
     /// By row. `None` if all rows have code 0.
     pub(crate) codes: Option<Vec<u32>>,
@@ -78,6 +79,7 @@ impl<'c> Combinations<'c> {
     /// `None` if all rows must take the row path.
     pub(crate) fn new(
         columns: ChunkColumns<'c>,
+        selected: SelectedRows<'_>,
         readings: &mut Readings,
         decoder: &mut Decoder,
     ) -> Result<Option<Self>, ReadFailure> {
@@ -99,7 +101,7 @@ impl<'c> Combinations<'c> {
             let earlier = named[..place].iter().filter(|(other, _)| other == name).count();
             let key = name.map_or(RowKey(1), |name| RowKey(2 + earlier as u128).with(name.as_bytes()));
             let label = label_of(*name).filter(|label| !is_exact[*label]).map(|label| &plan.labels[label]);
-            let source = Source::of_metadata(key, label, column, &mut all.samples, columns.budget)?;
+            let source = Source::of_metadata(key, label, column, selected, &mut all.samples, columns.budget)?;
             all.combine(&source.codes, source.count());
             all.metadata.push((*name, source));
         }
@@ -107,7 +109,7 @@ impl<'c> Combinations<'c> {
             return Ok(Some(all));
         }
         let Some(fields) = columns.chunk.fields(decoder)? else { return Ok(None) };
-        let readings = readings.of_chunk(plan, fields, columns.budget);
+        let readings = readings.of_chunk(plan, fields, selected, columns.budget);
         let mut hazards: Vec<u8> =
             readings.iter().flatten().flat_map(|reading| &reading.hazards).copied().collect();
         hazards.sort_unstable();
@@ -121,7 +123,7 @@ impl<'c> Combinations<'c> {
             bytes: Vec::new(),
         };
         if lines.readings.iter().all(Option::is_none)
-            || !lines.read_sources(columns, &is_exact, &mut all.samples, decoder)?
+            || !lines.read_sources(columns, selected, &is_exact, &mut all.samples, decoder)?
         {
             return Ok(None);
         }
@@ -208,6 +210,7 @@ impl<'c> LineSources<'c> {
     fn read_sources(
         &mut self,
         columns: ChunkColumns<'c>,
+        selected: SelectedRows<'_>,
         is_exact: &[bool],
         samples: &mut Vec<f64>,
         decoder: &mut Decoder,
@@ -236,7 +239,8 @@ impl<'c> LineSources<'c> {
                     columns.budget,
                 )
             });
-            source.add_column(self.fields, column, &skeletons, &self.hazards, samples, decoder)?;
+            let column = FieldColumn { fields: self.fields, column, skeletons: &skeletons };
+            source.add_column(column, selected, &self.hazards, samples, decoder)?;
         }
         Ok(true)
     }

@@ -11,6 +11,7 @@ use crate::chunk_rows::ChunkRows;
 use crate::columns::combinations::{ChunkColumns, Combinations};
 use crate::columns::outcomes::{OutcomeTable, codes_of};
 use crate::columns::reading::Readings;
+use crate::columns::selected::SelectedRows;
 use crate::error::ReadFailure;
 use crate::label_needles::NeedlePages;
 use crate::metadata::{ChunkMetadata, is_error_label};
@@ -52,7 +53,10 @@ impl ColumnFilter {
         }
         let metadata = self.metadata(pages.metadata, decoder)?;
         let columns = ChunkColumns { plan: &self.plan, chunk: pages.lines, metadata: &metadata, budget };
-        let Some(mut all) = Combinations::new(columns, readings, decoder)? else { return Ok(rows) };
+        let Some(mut all) = Combinations::new(columns, SelectedRows::Listed(&rows), readings, decoder)?
+        else {
+            return Ok(rows);
+        };
         let mut codes =
             all.codes.take().map_or_else(|| vec![0; rows.len()], |codes| codes_of(codes, Some(&rows)));
         let (mut table, mut end) = (OutcomeTable::new(all.count), 0);

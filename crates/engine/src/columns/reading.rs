@@ -18,6 +18,8 @@ use larch_segment::{ByteSet, Fields, Occurrence, Skeleton, SkeletonKind, Skeleto
 use memchr::memmem::{self, Finder};
 use xxhash_rust::xxh3::Xxh3;
 
+use crate::columns::selected::SelectedRows;
+
 /// A marker is this, the number of the slot, and `Z`. It is a valid number, string and key for all parsers.
 const MARKER: &[u8] = b"0QZX";
 
@@ -73,15 +75,21 @@ impl Readings {
         Self { known: HashMap::default(), max: MAX_READINGS / ranges }
     }
 
-    /// By skeleton. `None` if its lines must be parsed one by one.
+    /// By skeleton. `None` if its lines must be parsed one by one, or if no selected row has it.
     pub(super) fn of_chunk(
         &mut self,
         plan: &FieldPlan,
         fields: Fields<'_>,
+        selected: SelectedRows<'_>,
         budget: &Arc<QueryBudget>,
     ) -> Vec<Option<Arc<Reading>>> {
         let (mut readings, mut bytes) = (Vec::with_capacity(fields.skeletons().len()), None);
-        for skeleton in fields.skeletons() {
+        let is_used = selected.used_codes(fields.of_rows(), fields.skeletons().len());
+        for (skeleton, is_used) in fields.skeletons().zip(is_used) {
+            if !is_used {
+                readings.push(None);
+                continue;
+            }
             if skeleton.kind() == SkeletonKind::Text {
                 readings.push(read(plan, skeleton, bytes.get_or_insert_with(|| fields.bytes()), budget));
                 continue;

@@ -10,8 +10,9 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use larch_logql::{BudgetError, EvalError, Memory, NeededLabel, QueryBudget, Verdict};
-use larch_segment::{Decoder, Fields, OptionalTexts};
+use larch_segment::{Decoder, Fields, OptionalTexts, Values};
 
+use crate::columns::selected::SelectedRows;
 use crate::error::ReadFailure;
 use crate::outcome_key::RowKey;
 
@@ -28,7 +29,7 @@ pub(super) struct Source<'c> {
     key: RowKey,
     /// `None` if each value is its own class.
     label: Option<&'c NeededLabel>,
-    /// The class of each row.
+    /// The class of each row. That of a row that is not selected has no meaning.
     pub(super) codes: Cow<'c, [u32]>,
     classes: Vec<Class>,
     /// The examples of the classes.
@@ -43,6 +44,14 @@ enum Class {
     Text(Range<u32>),
     /// With an example.
     Verdict(u64, Range<u32>),
+}
+
+/// A column of fields, and the skeletons in which it is the source.
+#[derive(Clone, Copy)]
+pub(super) struct FieldColumn<'f> {
+    pub(super) fields: Fields<'f>,
+    pub(super) column: u32,
+    pub(super) skeletons: &'f [usize],
 }
 
 /// The classes and samples of the entries of one column.
@@ -77,6 +86,7 @@ impl<'c> Source<'c> {
         key: RowKey,
         label: Option<&'c NeededLabel>,
         column: &'c OptionalTexts,
+        selected: SelectedRows<'_>,
         samples: &mut Vec<f64>,
         budget: &Arc<QueryBudget>,
     ) -> Result<Self, EvalError> {
@@ -89,7 +99,9 @@ impl<'c> Source<'c> {
             source.codes = column.codes().into();
             return Ok(source);
         }
-        let entries = source.classify(texts, |_| true)?;
+        let skips = source.skips_values(selected, column.codes().len());
+        let is_used = skips.then(|| selected.used_codes(column.codes(), column.code_count()));
+        let entries = source.classify(texts, is_used.as_deref(), |_| true)?;
         source.codes = column.codes().iter().map(|code| entries.classes[*code as usize]).collect();
         if !entries.samples.is_empty() {
             *samples = column.codes().iter().map(|code| entries.samples[*code as usize]).collect();
@@ -100,13 +112,16 @@ impl<'c> Source<'c> {
     /// Takes the values of a column for the rows of some skeletons. Values with one of the `hazards` are no examples for others.
     pub(super) fn add_column(
         &mut self,
-        fields: Fields<'_>,
-        column: u32,
-        skeletons: &[usize],
+        FieldColumn { fields, column, skeletons }: FieldColumn<'_>,
+        selected: SelectedRows<'_>,
         hazards: &[u8],
         samples: &mut Vec<f64>,
         decoder: &mut Decoder,
     ) -> Result<(), ReadFailure> {
+        // By skeleton: whether it has the column, and whether the column is this source there.
+        let mut uses: Vec<(bool, bool)> =
+            fields.users(column).into_iter().map(|is_user| (is_user, false)).collect();
+        skeletons.iter().for_each(|skeleton| uses[*skeleton].1 = true);
         let of_numbers = self.label.filter(|label| label.verdict_of_number(0.0).is_some());
         let floats = if of_numbers.is_some() { fields.floats(column, decoder)? } else { None };
         let (entries, codes) = match of_numbers.zip(floats) {
@@ -117,16 +132,13 @@ impl<'c> Source<'c> {
                 let is_as_stored = |text: &[u8]| {
                     text.iter().all(|byte| byte.is_ascii() && *byte != b'\\' && !hazards.contains(byte))
                 };
-                (
-                    self.classify(values.entries.iter().map(Some), is_as_stored).map_err(EvalError::from)?,
-                    values.codes,
-                )
+                let skips = self.skips_values(selected, fields.of_rows().len());
+                let is_used = skips.then(|| used_entries(selected, &values, fields.of_rows(), &uses));
+                let entries =
+                    self.classify(values.entries.iter().map(Some), is_used.as_deref(), is_as_stored);
+                (entries.map_err(EvalError::from)?, values.codes)
             }
         };
-        // By skeleton: whether it has the column, and whether the column is this source there.
-        let mut uses: Vec<(bool, bool)> =
-            fields.users(column).into_iter().map(|is_user| (is_user, false)).collect();
-        skeletons.iter().for_each(|skeleton| uses[*skeleton].1 = true);
         spread(&entries.classes, codes.as_deref(), fields.of_rows(), &uses, self.codes.to_mut());
         if !entries.samples.is_empty() {
             samples.resize(self.codes.len(), f64::NAN);
@@ -161,14 +173,23 @@ impl<'c> Source<'c> {
         }
     }
 
+    /// Whether the values that no selected row has must stay untested. Finding them takes a pass over the rows, which plain
+    /// comparisons are spared.
+    fn skips_values(&self, selected: SelectedRows<'_>, rows: usize) -> bool {
+        self.label.is_some_and(NeededLabel::runs_functions) && !selected.are_all(rows)
+    }
+
+    /// `is_used` is by text. The others count as absent.
     fn classify<'t>(
         &mut self,
         texts: impl Iterator<Item = Option<&'t [u8]>>,
+        is_used: Option<&[bool]>,
         is_as_stored: impl Fn(&[u8]) -> bool,
     ) -> Result<Entries, BudgetError> {
         let (mut entries, is_unwrapped) =
             (Entries::default(), self.label.is_some_and(NeededLabel::is_unwrapped));
-        for text in texts {
+        for (index, text) in texts.enumerate() {
+            let text = text.filter(|_| is_used.is_none_or(|is_used| is_used[index]));
             // A regex can take long for a single value.
             self.memory.budget().check()?;
             let verdict = text
@@ -231,6 +252,20 @@ impl<'c> Source<'c> {
 fn keep(texts: &mut Vec<u8>, text: &[u8]) -> Range<u32> {
     texts.extend_from_slice(text);
     (texts.len() - text.len()) as u32..texts.len() as u32
+}
+
+/// By entry: whether a selected row has it in this source. One more follows for the rows without a value.
+fn used_entries(
+    rows: SelectedRows<'_>,
+    values: &Values<'_>,
+    skeletons: &[u32],
+    uses: &[(bool, bool)],
+) -> Vec<bool> {
+    let count = values.entries.len();
+    let entries: Vec<u32> = (0..count as u32).collect();
+    let mut of_rows = vec![count as u32; skeletons.len()];
+    spread(&entries, values.codes.as_deref(), skeletons, uses, &mut of_rows);
+    rows.used_codes(&of_rows, count + 1)
 }
 
 /// Gives rows what the entries of their values have. It has no branch that depends on the skeleton.

@@ -139,7 +139,7 @@ impl ChunkValues<'_> {
                     let values = fields.values(number, self.decoder)?;
                     let entries = entries_of_rows(fields, number, &values).ok_or(ReadFailure::Plan)?;
                     let used = wanted.map(|index| entries[rows[index] as usize]);
-                    let codes = add_entries(values.entries.len(), used, rows.len(), |entry| {
+                    let codes = add_entries(values.entries.len(), used, rows, self.chunk.rows(), |entry| {
                         add_value(&mut column, Some(&unescape(values.entries.get(entry), quoting)))
                     });
                     for (code, row) in column.codes.iter_mut().zip(rows) {
@@ -228,20 +228,26 @@ fn entries_of_rows(fields: Fields<'_>, column: u32, values: &Values<'_>) -> Opti
 }
 
 /// Returns the codes that `add` has given to the entries of a dictionary. Adding all of a small one is faster than finding out
-/// which ones are used.
+/// which ones are used. That needs all rows of the chunk: regexes run on each added entry, and other rows may be hidden.
 fn add_entries(
     count: usize,
     used: impl Iterator<Item = u32>,
-    rows: usize,
+    rows: &[u32],
+    rows_of_chunk: usize,
     mut add: impl FnMut(usize) -> u32,
 ) -> Vec<u32> {
-    if count * ROWS_PER_ENTRY <= rows {
+    if rows.len() == rows_of_chunk && count * ROWS_PER_ENTRY <= rows_of_chunk {
         return (0..count).map(add).collect();
     }
     let mut codes = vec![UNUSED; count];
+    let mut unused = count;
     for entry in used.map(|entry| entry as usize) {
         if codes[entry] == UNUSED {
             codes[entry] = add(entry);
+            unused -= 1;
+            if unused == 0 {
+                break;
+            }
         }
     }
     codes
@@ -250,7 +256,7 @@ fn add_entries(
 fn pick_texts(texts: &OptionalTexts, rows: &[u32]) -> TextColumn {
     let (mut column, entries) = (TextColumn::default(), rows.iter().map(|row| texts.codes()[*row as usize]));
     let add = |entry| texts.text_of(entry).map_or(0, |text| column.add_entry(text));
-    let codes = add_entries(texts.code_count(), entries.clone(), rows.len(), add);
+    let codes = add_entries(texts.code_count(), entries.clone(), rows, texts.codes().len(), add);
     TextColumn { codes: entries.map(|entry| codes[entry as usize]).collect(), ..column }
 }
 

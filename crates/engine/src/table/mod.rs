@@ -266,7 +266,7 @@ impl TableQuery {
     ) -> Result<(), V::Error> {
         let index = column as usize;
         selected.read(column, &self.question.columns[index], self.extracts[index].as_ref(), values)?;
-        // The entries may include values of hidden rows.
+        // The entries may include values of rows that a test has dropped.
         if !self.found[index].load(Ordering::Relaxed)
             && selected.column(column).codes.iter().any(|code| *code != 0)
         {

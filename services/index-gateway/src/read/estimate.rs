@@ -6,6 +6,7 @@ use larch_rpc::CallError;
 use larch_store::estimate_rows;
 use larch_types::StreamId;
 
+use super::open::open_segment;
 use crate::reader::{PARALLEL_SEGMENTS, SegmentReader};
 
 /// Duplicates count as often as they are stored, because a query reads all of them.
@@ -34,7 +35,7 @@ async fn estimate_segment(
     entry: &SegmentEntry,
     needles: &[NeedleGroup],
 ) -> Result<(Vec<StreamId>, Estimate), CallError> {
-    let open = reader.open(entry).await?;
+    let open = open_segment(reader, entry).await?;
     let (start, end) = reader.selection.range();
     let possible = reader.possible_chunks(&open, needles).await?;
     let found = estimate_rows(&open.segment, &possible.streams, start, end);

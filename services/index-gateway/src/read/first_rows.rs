@@ -15,6 +15,7 @@ use larch_rpc::CallError;
 use larch_segment::{Corrupt, SeriesSpan};
 use larch_types::{Span, Timestamp};
 
+use super::open::open_segment;
 use crate::reader::{OpenSegment, PARALLEL_SEGMENTS, SegmentReader};
 
 /// Segments that can contain the first rows, and the time range of these rows.
@@ -46,7 +47,7 @@ pub(crate) async fn find<'e>(
         if next.is_empty() {
             break;
         }
-        let calls: Vec<_> = next.into_iter().map(|entry| reader.open(entry)).collect();
+        let calls: Vec<_> = next.into_iter().map(|entry| open_segment(reader, entry)).collect();
         let batch: Vec<OpenSegment<'_>> = stream::iter(calls).buffered(batch_size).try_collect().await?;
         for segment in &batch {
             let own =

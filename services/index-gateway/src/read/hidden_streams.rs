@@ -8,8 +8,9 @@ use std::sync::Arc;
 
 use larch_engine::{HiddenRows, ReadFailure, RowHider, StreamVisibility};
 use larch_logql::QueryBudget;
+use larch_proto::SegmentEntry;
 use larch_rpc::CallError;
-use larch_segment::{Columns, Corrupt, Decoder, OrdinalSet, RowFinder, Segment};
+use larch_segment::{Columns, Corrupt, Decoder, OrdinalSet, Presence, RowFinder, Segment};
 use larch_store::{SegmentPlace, needle_groups};
 use larch_types::{DeleteRequestId, ErrorKind, Span, StreamId, Timestamp};
 
@@ -26,9 +27,27 @@ pub(super) struct HiddenStreams<'a> {
     pub(super) hidden: &'a Arc<HiddenRows>,
 }
 
+pub(super) struct VisibleStreams {
+    pub(super) streams: OrdinalSet,
+    /// The number of chunks in the range.
+    pub(super) chunks: u64,
+}
+
 impl HiddenStreams<'_> {
+    /// The streams of the source that have a visible row in the range.
+    pub(super) async fn find_visible(&self) -> Result<VisibleStreams, CallError> {
+        let OpenSegment { entry, segment, streams } = self.source;
+        let (start, end) = self.reader.selection.range();
+        let presence =
+            segment.presence(streams, start, end).map_err(|error| self.reader.corrupt(entry, error))?;
+        let chunks = presence.chunks;
+        let mut streams = streams_with_rows(self.reader, entry, segment, presence).await?;
+        self.remove_from(&mut streams).await?;
+        Ok(VisibleStreams { streams, chunks })
+    }
+
     /// Takes streams with rows in the range, and removes those without a visible one.
-    pub(super) async fn remove_from(&self, streams: &mut OrdinalSet) -> Result<(), CallError> {
+    async fn remove_from(&self, streams: &mut OrdinalSet) -> Result<(), CallError> {
         let OpenSegment { entry, segment, .. } = self.source;
         let (first, last) = clip(self.reader.selection.range(), entry.first, entry.last);
         let has_open_delete =
@@ -135,6 +154,45 @@ impl HiddenStreams<'_> {
         segments.forget(tenant, entry, &ranges).await;
         Err(error)
     }
+}
+
+/// Finds the streams with rows in the range. A stream whose first or last row in a chunk lies in the range qualifies. If a
+/// stream starts before and ends after the range, its timestamps must be read.
+async fn streams_with_rows(
+    reader: SegmentReader<'_>,
+    entry: &SegmentEntry,
+    segment: &Segment,
+    presence: Presence,
+) -> Result<OrdinalSet, CallError> {
+    let SegmentReader { segments, tenant, selection } = reader;
+    let Presence { mut with_rows, undecided, .. } = presence;
+    let mut finder = RowFinder::new(segment);
+    for (chunk, mut open) in undecided {
+        open.retain(|stream| !with_rows.contains(*stream));
+        if open.is_empty() {
+            continue;
+        }
+        let rows = finder.rows(chunk, &open).map_err(|error| reader.corrupt(entry, error))?;
+        let pages = segment.pages(chunk, Columns::default());
+        let ranges: Vec<_> = pages.iter().map(|page| page.range.clone()).collect();
+        let fetched = segments.pages(tenant, entry, &ranges).await.map_err(|error| failed(&error))?;
+        let read = segment.chunk(chunk, pages.into_iter().zip(fetched.pages).collect());
+        let times = match read.times() {
+            Ok(times) => times,
+            Err(error) => {
+                segments.forget(tenant, entry, &ranges).await;
+                return Err(reader.corrupt(entry, error));
+            }
+        };
+        for (stream, rows) in open.into_iter().zip(rows) {
+            let times = times.get(rows.start as usize..rows.end as usize).unwrap_or_default();
+            let first = times.partition_point(|time| Timestamp::from_nanos(*time) < selection.start);
+            if times.get(first).is_some_and(|time| selection.has_time(Timestamp::from_nanos(*time))) {
+                with_rows.insert(stream);
+            }
+        }
+    }
+    Ok(with_rows)
 }
 
 /// Keeps the streams that certainly have a visible row. The result is incomplete if the budget is stopped.

@@ -9,8 +9,8 @@ use larch_segment::{Corrupt, OrdinalSet, Segment};
 use larch_store::SegmentCounter;
 use larch_types::ErrorKind;
 
-use crate::failure::failed;
-use crate::reader::{PARALLEL_SEGMENTS, SegmentReader};
+use super::open::open_segment;
+use crate::reader::{OpenSegment, PARALLEL_SEGMENTS, SegmentReader};
 
 /// Limit for stream and time cells without a histogram. Beyond it, reading the rows costs no more.
 const MAX_GAPS: usize = 100_000;
@@ -42,15 +42,11 @@ pub(crate) async fn read(
     minutes_per_cell: NonZeroU32,
     labels: CountedLabels,
 ) -> Result<HistogramResult<impl Iterator<Item = HistogramBatch> + Send + 'static>, CallError> {
-    let SegmentReader { segments, tenant, selection } = reader;
-    let calls: Vec<_> = entries.iter().map(|entry| segments.open(tenant, entry)).collect();
+    let calls: Vec<_> = entries.iter().map(|entry| open_segment(reader, entry)).collect();
     let mut opened = stream::iter(calls).buffered(PARALLEL_SEGMENTS);
-    let mut counting = SegmentCounter::new(selection.range(), minutes_per_cell, labels);
+    let mut counting = SegmentCounter::new(reader.selection.range(), minutes_per_cell, labels);
     let mut density = Density::default();
-    for entry in entries {
-        let next = opened.try_next().await.map_err(|error| failed(&error))?;
-        let Some(segment) = next else { break };
-        let streams = selection.streams(entry, &segment).await?;
+    while let Some(OpenSegment { entry, segment, streams }) = opened.try_next().await? {
         density.add(&segment, &streams).map_err(|error| reader.corrupt(entry, error))?;
         let is_sparse =
             density.sparse_streams > FEW_SPARSE_STREAMS + density.dense_rows / ROWS_PER_SPARSE_STREAM;

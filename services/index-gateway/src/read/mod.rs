@@ -5,4 +5,5 @@ mod first_rows;
 mod hidden_streams;
 pub(crate) mod histogram;
 pub(crate) mod labels;
+mod open;
 pub(crate) mod plan;

@@ -11,6 +11,7 @@ use larch_store::{Overlap, PossibleChunks, SegmentError};
 use larch_types::{ErrorKind, TenantId, Timestamp};
 
 use super::first_rows;
+use super::open::open_segment;
 use crate::failure::failed;
 use crate::reader::{OpenSegment, PARALLEL_SEGMENTS, SegmentReader};
 
@@ -106,7 +107,7 @@ async fn plan_group(
     needles: &[NeedleGroup],
     labels: &Arc<CountedLabels>,
 ) -> Result<QueryPlan, CallError> {
-    let probe = async |entry| ProbedSegment::new(reader, reader.open(entry).await?, needles).await;
+    let probe = async |entry| ProbedSegment::new(reader, open_segment(reader, entry).await?, needles).await;
     let probed = try_join_all(entries.iter().map(probe).collect::<Vec<_>>()).await?;
     plan_segments(reader, probed, reader.selection.range(), labels).await
 }

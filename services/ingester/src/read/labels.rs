@@ -3,9 +3,8 @@
 use futures_util::stream::{StreamExt, iter};
 use larch_proto::{LabelsQuery, TextBatch};
 use larch_rpc::{CallError, CallStream, TextSet};
-use larch_segment::{Columns, Decoder, OrdinalSet};
+use larch_store::StreamIndex;
 
-use super::visible_rows::VisibleRows;
 use super::{MESSAGE_BYTES, SelectedSource};
 use crate::selection::VisibleSelection;
 use crate::selection::source::Source;
@@ -19,7 +18,7 @@ pub(super) async fn read(
     let mut texts = TextSet::default();
     for source in sources {
         let selected = SelectedSource::new(source, selection).await?;
-        let with_rows = streams_with_rows(&selected, selection).await?;
+        let with_rows = selected.streams_with_rows(selection).await?;
         match query {
             LabelsQuery::Names => {
                 selected.source.names_of(&with_rows)?.into_iter().try_for_each(|text| texts.insert(text))?;
@@ -37,23 +36,4 @@ pub(super) async fn read(
         }
     }
     Ok(iter(texts.into_batches(MESSAGE_BYTES)).map(Ok).boxed())
-}
-
-async fn streams_with_rows(
-    selected: &SelectedSource,
-    selection: &VisibleSelection,
-) -> Result<OrdinalSet, CallError> {
-    let mut decoder = Decoder::new();
-    let mut visible = VisibleRows::new(selection);
-    let (mut with_rows, undecided) = selected.presence(selection, &visible)?;
-    for (number, _) in selected.chunks(selection) {
-        if undecided.as_ref().is_some_and(|chunks| !chunks.contains_key(&(number as u32))) {
-            continue;
-        }
-        let chunk = selected.source.chunk(number, visible.columns(Columns::default())).await?;
-        let is_open = |stream| !with_rows.contains(stream);
-        let parts = visible.find(selected, &chunk, selection, &mut decoder, is_open).await?;
-        parts.into_iter().for_each(|(stream, _)| with_rows.insert(stream));
-    }
-    Ok(with_rows)
 }

@@ -23,7 +23,7 @@ use larch_proto::{
 };
 use larch_rpc::{CallError, StreamResponse, TenantContext};
 use larch_runtime::FairQueue;
-use larch_segment::{ChunkInfo, OrdinalSet};
+use larch_segment::{ChunkInfo, Columns, Decoder, OrdinalSet};
 use larch_types::{DeleteRequestId, TenantId, Timestamp};
 
 use crate::backup::BackupLog;
@@ -217,8 +217,37 @@ struct SelectedSource {
 
 impl SelectedSource {
     async fn new(source: Source, selection: &VisibleSelection) -> Result<Self, CallError> {
-        let streams = source.selected(selection).await?;
-        Ok(Self { source, streams })
+        if !selection.has_patterns() || !source.may_have_hidden_rows(selection) {
+            let streams = source.selected(selection).await?;
+            return Ok(Self { source, streams });
+        }
+        // Patterns must not run on the labels of streams whose rows are all expired or deleted.
+        let index = source.clone();
+        let found =
+            selection.run_if(selection.is_costly(), move |all, budget| all.candidates(&index, budget));
+        let candidates = Self { streams: found.await?, source };
+        let visible = candidates.streams_with_rows(selection).await?;
+        let index = candidates.source.clone();
+        let found = selection
+            .run_if(selection.is_costly(), move |all, budget| all.streams_among(&index, visible, budget));
+        Ok(Self { streams: found.await?, source: candidates.source })
+    }
+
+    /// The streams that have a visible row in the time range.
+    async fn streams_with_rows(&self, selection: &VisibleSelection) -> Result<OrdinalSet, CallError> {
+        let mut decoder = Decoder::new();
+        let mut visible = VisibleRows::new(selection);
+        let (mut with_rows, undecided) = self.presence(selection, &visible)?;
+        for (number, _) in self.chunks(selection) {
+            if undecided.as_ref().is_some_and(|chunks| !chunks.contains_key(&(number as u32))) {
+                continue;
+            }
+            let chunk = self.source.chunk(number, visible.columns(Columns::default())).await?;
+            let is_open = |stream| !with_rows.contains(stream);
+            let parts = visible.find(self, &chunk, selection, &mut decoder, is_open).await?;
+            parts.into_iter().for_each(|(stream, _)| with_rows.insert(stream));
+        }
+        Ok(with_rows)
     }
 
     /// The chunks that may have matching rows, with their numbers.

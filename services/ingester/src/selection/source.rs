@@ -108,7 +108,18 @@ impl Source {
         totals.first_time < selection.end && selection.start <= totals.last_time
     }
 
-    /// The streams that the selection matches.
+    /// Whether rows of the source, at any time, can be expired or deleted.
+    pub(crate) fn may_have_hidden_rows(&self, selection: &VisibleSelection) -> bool {
+        match self {
+            Self::Plain(snapshot) => {
+                let mut infos = snapshot.chunks().iter().map(|chunk| chunk.info());
+                infos.any(|info| selection.hidden.touches(info.first_time, info.last_time))
+            }
+            Self::Segment(_) => self.visible_segment(selection).is_none(),
+        }
+    }
+
+    /// The streams that the selection matches. With patterns, the source must have no hidden rows.
     pub(crate) async fn selected(&self, selection: &VisibleSelection) -> Result<OrdinalSet, CallError> {
         let source = self.clone();
         selection
@@ -131,16 +142,6 @@ impl Source {
             Self::Plain(snapshot) => Ok(snapshot.names_of(streams)),
             Self::Segment(local) => {
                 local.segment().index().names_of(streams).map_err(|error| local.unreadable(error))
-            }
-        }
-    }
-
-    /// Values of one label in these streams, sorted.
-    pub(crate) fn values_of(&self, name: &str, streams: &OrdinalSet) -> Result<Vec<String>, CallError> {
-        match self {
-            Self::Plain(snapshot) => Ok(snapshot.values_of(name, streams)),
-            Self::Segment(local) => {
-                local.segment().index().values_of(name, streams).map_err(|error| local.unreadable(error))
             }
         }
     }
@@ -214,6 +215,15 @@ impl StreamIndex for Source {
             Self::Plain(snapshot) => Ok(snapshot.select(selectors)),
             Self::Segment(local) => {
                 local.segment().index().select(selectors).map_err(|error| local.unreadable(error))
+            }
+        }
+    }
+
+    fn values_of(&self, name: &str, streams: &OrdinalSet) -> Result<Vec<String>, CallError> {
+        match self {
+            Self::Plain(snapshot) => Ok(snapshot.values_of(name, streams)),
+            Self::Segment(local) => {
+                local.segment().index().values_of(name, streams).map_err(|error| local.unreadable(error))
             }
         }
     }
