@@ -39,7 +39,7 @@ pub use answer::{
 };
 pub use authority::{Authority, Denial, OpenAuthority, SharedAuthority};
 pub use fuzz::fuzz_requests;
-pub use policy::{ALERT_HISTORY, INTERNAL_LABELS, hide_limits};
+pub use policy::{ALERT_HISTORY, INTERNAL_LABELS, hide_alert_history, hide_limits};
 pub use request::{
     Aggregation, Bounds, ContextRequest, DetectedFieldsRequest, EncodingFlags, FieldsRequest, Form,
     InstantRequest, InvalidDuration, InvalidForm, InvalidNumber, ParamError, PatternsRequest, QueryTags,

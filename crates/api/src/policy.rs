@@ -130,7 +130,8 @@ pub(crate) fn hide_internal_streams(policy: AccessPolicy) -> AccessPolicy {
     }
 }
 
-fn hide_unnamed(Selector { mut matchers }: Selector) -> Selector {
+/// Makes a selector exclude the history of alerts, unless it names it: `service_name="alert-history"`, or the same in a list.
+pub fn hide_alert_history(matchers: &mut Vec<Matcher>) {
     let (label, history) = ALERT_HISTORY;
     let decides_history = |matcher: &Matcher| match matcher.op {
         MatchOp::Equal => true,
@@ -140,6 +141,10 @@ fn hide_unnamed(Selector { mut matchers }: Selector) -> Selector {
     if !matchers.iter().any(|matcher| matcher.name == label && decides_history(matcher)) {
         matchers.push(Matcher { name: label.to_owned(), op: MatchOp::NotEqual, value: history.to_owned() });
     }
+}
+
+fn hide_unnamed(Selector { mut matchers }: Selector) -> Selector {
+    hide_alert_history(&mut matchers);
     for label in INTERNAL_LABELS {
         let names = |matcher: &Matcher| {
             matcher.name == label && matches!(matcher.op, MatchOp::Equal | MatchOp::Regex)

@@ -1,7 +1,8 @@
 //! Endpoints for range and instant queries.
 
 use larch_api::{
-    Bounds, InstantRequest, JsonBody, LogRows, RangeRequest, Statistics, legacy_logs, logs, metric,
+    Bounds, InstantRequest, JsonBody, LogRows, RangeRequest, Statistics, hide_alert_history, legacy_logs,
+    logs, metric,
 };
 use larch_logql::{
     Expr, LineFilter, LineOp, LineOperand, MetricAnswer, Stage, Steps, Text, check_pattern_filters,
@@ -131,16 +132,24 @@ async fn run_log(
     Ok((rows, result.warnings))
 }
 
-/// Evaluates a metric query at one time, for other services.
+/// Evaluates the query of a rule at one time.
 pub(super) async fn samples_at(
     execution: &mut Execution<'_>,
     query: &str,
     time: Timestamp,
 ) -> Result<MetricAnswer, ReadError> {
-    let (expr, times) = (Expr::Metric(parse_metric(query)?), Times::at(time));
+    let mut expr = Expr::Metric(parse_metric(query)?);
+    let times = Times::at(time);
     let logged = QueryParams::new(query_type_of(&expr), query, times.bounds);
     execution.record.params = Some(QueryParams { is_instant: true, ..logged });
-    let (answer, _) = evaluate_metric(execution, query, expr, times).await?;
+    check_metric(execution, query, &expr)?;
+    // The history has the name and the texts of an alert, which could keep it firing. The added matcher comes after the
+    // checks, because it would satisfy `required_labels`.
+    if let Expr::Metric(metric) = &mut expr {
+        metric.selectors_mut().into_iter().for_each(hide_alert_history);
+    }
+    let text = expr.to_string();
+    let (answer, _) = evaluate_metric(execution, &text, expr, times).await?;
     Ok(answer)
 }
 
@@ -150,19 +159,23 @@ async fn answer_metric(
     expr: Expr,
     times: Times,
 ) -> Result<JsonBody, ReadError> {
+    check_metric(execution, query, &expr)?;
     let (answer, warnings) = evaluate_metric(execution, query, expr, times).await?;
     Ok(metric(answer, times.bounds.end, &execution.shown_statistics(), &warnings))
 }
 
-/// Returns the answer of a metric query with its warnings, and records its cost.
+fn check_metric(execution: &Execution<'_>, query: &str, expr: &Expr) -> Result<(), ReadError> {
+    check_query(expr, query, &execution.limits, &execution.request.tags)?;
+    Ok(check_pattern_filters(expr)?)
+}
+
+/// Returns the answer of a checked metric query with its warnings, and records its cost.
 async fn evaluate_metric(
     execution: &mut Execution<'_>,
     query: &str,
     expr: Expr,
     times: Times,
 ) -> Result<(MetricAnswer, Vec<String>), ReadError> {
-    check_query(&expr, query, &execution.limits, &execution.request.tags)?;
-    check_pattern_filters(&expr)?;
     let (answer, result) = match execution.clamp(times.bounds)? {
         None => (empty_answer(times.step), QueryResult::default()),
         Some(bounds) => run_metric(execution, query, expr, Times { bounds, ..times }).await?,

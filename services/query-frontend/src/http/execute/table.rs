@@ -4,12 +4,12 @@ use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use larch_api::{ALERT_HISTORY, Bounds, SqlRequest};
+use larch_api::{Bounds, SqlRequest, hide_alert_history};
 use larch_engine::{parse_filter, table_selection};
 use larch_logql::{BudgetError, EvalError, Expr, LogExpr, QueryBudget};
 use larch_proto::sql::{Block, PIECE_TOO_LARGE, Scan, TableBatch, TableQuestion, TimeOrder};
 use larch_proto::{AccessPolicy, Question, Selector};
-use larch_types::{MatchOp, Matcher, Span, Timestamp};
+use larch_types::{Span, Timestamp};
 
 use super::Execution;
 use super::slices::{Slice, Slices};
@@ -209,10 +209,10 @@ impl Execution<'_> {
 impl TableScan {
     /// Only for rules, which may read all other streams. A matcher in the selector would satisfy `required_labels`.
     pub(in crate::http) fn hide_alert_history(&mut self) {
-        let (name, value) = ALERT_HISTORY;
-        let others = Matcher { name: name.to_owned(), op: MatchOp::NotEqual, value: value.to_owned() };
+        let mut others = Selector::default();
+        hide_alert_history(&mut others.matchers);
         for tenant in &mut self.template.tenants {
-            tenant.policy = AccessPolicy::AnyOf(vec![Selector { matchers: vec![others.clone()] }]);
+            tenant.policy = AccessPolicy::AnyOf(vec![others.clone()]);
         }
     }
 
