@@ -26,7 +26,10 @@ pub(super) fn check(claims: &Claims, issuer: &str, audience: &str, now: Timestam
         return Err("the claim iss of the token is not access.oidc.issuer".to_owned());
     }
     if !strings(claims.get("aud")).contains(&audience) {
-        return Err("the token is meant for another audience; see its claim aud".to_owned());
+        return Err(
+            "the token is meant for another audience; let the provider add the one of Larch to its claim aud"
+                .to_owned(),
+        );
     }
     // Providers sign notices of logouts with the same keys.
     if claims.contains_key("events") {
@@ -72,6 +75,11 @@ pub(super) fn find<'a>(claims: &'a Claims, path: &str) -> Option<&'a Value> {
     }
     let nested = |(dot, _)| find(claims.get(&path[..dot])?.as_object()?, &path[dot + 1..]);
     claims.get(path).or_else(|| path.match_indices('.').find_map(nested))
+}
+
+/// Whether a claim is configured, but absent.
+pub(super) fn lacks(claims: &Claims, path: &str) -> bool {
+    !path.is_empty() && find(claims, path).is_none()
 }
 
 pub(super) fn text<'a>(claims: &'a Claims, name: &str) -> Option<&'a str> {

@@ -6,6 +6,7 @@
 //!                   signature <-- keys <--remote-- the provider's discovery document
 //! ```
 
+mod absent;
 mod claims;
 mod jws;
 mod provider;

@@ -17,6 +17,7 @@ use tokio::time::timeout;
 use tracing::{info, warn};
 use url::Url;
 
+use super::absent::AbsentClaims;
 use super::claims::{self, Claims, LEEWAY_SECONDS};
 use super::jws::{PublicKey, Token};
 use super::remote::{CodeExchange, Discovery, Remote, RemoteError};
@@ -42,6 +43,8 @@ pub(crate) struct Provider {
     /// The last fetch that a request has asked for.
     demand: Mutex<Option<Demand>>,
     wake: Notify,
+    absent_in_tokens: AbsentClaims,
+    absent_in_logins: AbsentClaims,
 }
 
 #[derive(Clone, Default)]
@@ -84,9 +87,16 @@ impl Provider {
     }
 
     fn with_remote(settings: &OidcSettings, env: &Env, remote: Remote) -> Self {
-        let (known, demand, wake) =
-            (watch::Sender::new(Knowledge::default()), Mutex::new(None), Notify::new());
-        Self { settings: settings.clone(), env: env.clone(), remote, known, demand, wake }
+        Self {
+            settings: settings.clone(),
+            env: env.clone(),
+            remote,
+            known: watch::Sender::new(Knowledge::default()),
+            demand: Mutex::new(None),
+            wake: Notify::new(),
+            absent_in_tokens: AbsentClaims::new("a token"),
+            absent_in_logins: AbsentClaims::new("a login"),
+        }
     }
 
     pub(crate) fn start(self: &Arc<Self>, scope: &Scope) {
@@ -112,6 +122,7 @@ impl Provider {
         }
         let (claims, keys) = Box::pin(self.verify_for(text, &self.settings.audience)).await?;
         let person = Arc::new(claims::person(&claims, &self.settings).map_err(Denial::unauthenticated)?);
+        self.absent_in_tokens.report(&claims, &self.settings, self.env.clock.monotonic());
 
         let mut verified = keys.verified.lock();
         // This also drops the expired tokens. Each of the others costs one more verification.
@@ -143,8 +154,7 @@ impl Provider {
             return Err(invalid("it was issued to another client"));
         }
         // Many providers keep ID tokens small, and tell the groups only on request.
-        let lacks = |path: &str| !path.is_empty() && claims::find(&claims, path).is_none();
-        if (lacks(groups_claim) || lacks(tenant_claim))
+        if (claims::lacks(&claims, groups_claim) || claims::lacks(&claims, tenant_claim))
             && let Some(mut more) = self.remote.user_info(&discovery, &tokens).await?
         {
             if more.get("sub") != claims.get("sub") {
@@ -153,7 +163,32 @@ impl Provider {
             more.extend(claims);
             claims = more;
         }
-        claims::person(&claims, &self.settings).map_err(|reason| invalid(&reason))
+        if let Some(access_token) = &tokens.access_token {
+            self.add_from_access_token(&mut claims, access_token);
+        }
+        let person = claims::person(&claims, &self.settings).map_err(|reason| invalid(&reason))?;
+        self.absent_in_logins.report(&claims, &self.settings, self.env.clock.monotonic());
+        Ok(person)
+    }
+
+    /// Adds the groups and tenants that a login still lacks. Keycloak has roles only in the access token.
+    ///
+    /// Its audience does not matter, because it came from the provider itself, for this login. Many providers send tokens that
+    /// only they can read; these add nothing.
+    fn add_from_access_token(&self, claims: &mut Claims, text: &str) {
+        let Ok(token) = parse_allowed(text, &self.settings) else { return };
+        let keys = Arc::clone(&self.known.borrow().keys);
+        let is_same = |name: &str| token.claims.get(name) == claims.get(name);
+        if !is_same("iss") || !is_same("sub") || !token.is_signed_by(&keys.keys) {
+            return;
+        }
+        for path in [&self.settings.groups_claim, &self.settings.tenant_claim] {
+            if claims::lacks(claims, path)
+                && let Some(value) = claims::find(&token.claims, path)
+            {
+                claims.insert(path.clone(), value.clone());
+            }
+        }
     }
 
     /// Returns the claims of a valid token, and the keys that have verified it.
@@ -255,12 +290,18 @@ fn parse_for<'a>(
     audience: &str,
     now: Timestamp,
 ) -> Result<Token<'a>, String> {
+    let token = parse_allowed(text, settings)?;
+    claims::check(&token.claims, &settings.issuer, audience, now)?;
+    Ok(token)
+}
+
+/// Parses a token with an algorithm that the settings allow.
+fn parse_allowed<'a>(text: &'a str, settings: &OidcSettings) -> Result<Token<'a>, String> {
     let token = Token::parse(text)?;
     let algorithm = token.algorithm.name;
     if !settings.algorithms.iter().any(|name| name == algorithm) {
         return Err(format!("the token is signed with {algorithm}, which is not in access.oidc.algorithms"));
     }
-    claims::check(&token.claims, &settings.issuer, audience, now)?;
     Ok(token)
 }
 
