@@ -83,6 +83,9 @@ cargo xtask COMMAND
   duckdb [LARCH LARCH-SQL]
           compare SQL with DuckDB, and let it and pyarrow read our Parquet and Arrow, if they are installed;
           peers includes it; LARCH and LARCH-SQL are binaries to use instead of debug builds
+  keycloak [LARCH]
+          set up Keycloak as the docs say, if kc.sh is in PATH, and use its logins and tokens;
+          peers includes it; LARCH is a binary to use instead of a debug build
   panels [LARCH]
           let Prometheus scrape a cluster under load, and run the query of every panel;
           LARCH is a binary to use instead of a debug build
@@ -127,6 +130,7 @@ fn run(args: &[String]) -> Result<bool, Failure> {
         "agent" => agent::run(&find_root()?, rest),
         "clients" => clients::run(&find_root()?, rest),
         "duckdb" => duckdb::run(&find_root()?, rest),
+        "keycloak" => oidc::run_keycloak(&find_root()?, rest),
         "panels" => panels::run(&find_root()?, rest),
         "deploy-check" => deploy::run(&find_root()?, rest),
         "soak" => soak::run(&find_root()?, rest),
@@ -137,6 +141,7 @@ fn run(args: &[String]) -> Result<bool, Failure> {
             Ok(peers::run(&root)?
                 && mcp::run(&root)?
                 && oidc::run(&root)?
+                && oidc::run_keycloak(&root, rest)?
                 && clients::run(&root, rest)?
                 && agent::run(&root, rest)?
                 && duckdb::run(&root, rest)?

@@ -1,4 +1,4 @@
-//! Takes tokens from the npm package `oidc-provider`, and logs in through its forms, if it is installed.
+//! Takes tokens from the npm package `oidc-provider` and from Keycloak, and logs in through their forms, if they are installed.
 
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -16,10 +16,30 @@ pub(crate) fn run(root: &Path) -> Result<bool, Failure> {
         );
         return Ok(true);
     }
-    let (larch, folder) = (build(root, true)?, TemporaryFolder::new()?);
-    let status = Command::new("node")
-        .args([root.join("xtask/src/oidc_peer.mjs"), larch, folder.path.clone()])
-        .arg(free_port()?.to_string())
-        .status();
+    run_script(&root.join("xtask/src/oidc_peer.mjs"), &build(root, true)?)
+}
+
+/// Returns false if a check of the script has failed. `args` may name the binary `larch`.
+pub(crate) fn run_keycloak(root: &Path, args: &[String]) -> Result<bool, Failure> {
+    for program in ["kc.sh", "kcadm.sh", "node", "curl", "jq"] {
+        let found =
+            Command::new("sh").args(["-c", &format!("command -v {program}")]).stdout(Stdio::null()).status();
+        if !found.is_ok_and(|status| status.success()) {
+            println!("skipped: the check of Keycloak needs {program} in PATH");
+            return Ok(true);
+        }
+    }
+    let larch = match args {
+        [] => build(root, true)?,
+        [larch] => std::path::absolute(larch).map_err(|e| Failure::because(format!("find {larch}"), e))?,
+        _ => return Err(Failure::new("usage: cargo xtask keycloak [LARCH]")),
+    };
+    run_script(&root.join("xtask/src/keycloak_peer.mjs"), &larch)
+}
+
+fn run_script(script: &Path, larch: &Path) -> Result<bool, Failure> {
+    let folder = TemporaryFolder::new()?;
+    let status =
+        Command::new("node").args([script, larch, &folder.path]).arg(free_port()?.to_string()).status();
     Ok(status.map_err(|e| Failure::because("start node", e))?.success())
 }

@@ -3,20 +3,17 @@
 // The login runs with a cookie jar, and again in a real browser if playwright-core and chromium are installed.
 
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
 import { generateKeyPairSync, randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { existsSync, openSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { createServer } from "node:http";
 import { createRequire } from "node:module";
 import { delimiter, join } from "node:path";
-import { setTimeout as pause } from "node:timers/promises";
 
-const [binary, folder, port] = process.argv.slice(2);
+import { expect, larch, runLarch, visit } from "./oidc_common.mjs";
+
 // Unlike `import`, it searches NODE_PATH.
 const require = createRequire(import.meta.url);
-// For browsers, this is another site than 127.0.0.1, where the provider is.
-const larch = `http://localhost:${port}`;
 const audience = "https://logs.example.com";
 const secret = "a secret:with+signs";
 const labels = `${larch}/loki/api/v1/label/app/values?since=1h&limit=10`;
@@ -64,31 +61,7 @@ async function startLarch(issuer) {
     groups: [{ name: "developers", grants: grants("read") }, { name: "collectors", grants: grants("write") }],
   };
   const oidc = { issuer, audience, tenant_claim: "tenant", client_id: "larch", public_url: larch };
-  const settings = {
-    server: { http_listen_address: "127.0.0.1", http_listen_port: Number(port), grpc_listen_port: 0 },
-    common: { path_prefix: "./data", replication_factor: 1 },
-    ingester: { wal: { disk_full_threshold: 0 } },
-    access: { file: "access.yaml", oidc },
-  };
-  writeFileSync(join(folder, "access.yaml"), JSON.stringify(access));
-  writeFileSync(join(folder, "larch.yaml"), JSON.stringify(settings));
-  const stdio = ["ignore", "ignore", openSync(join(folder, "larch.log"), "w")];
-  const server = spawn(binary, ["-config.file=larch.yaml"], { cwd: folder, stdio });
-  process.on("exit", (code) => {
-    server.kill("SIGKILL");
-    if (code !== 0) console.error(readFileSync(join(folder, "larch.log"), "utf8"));
-  });
-  while (!(await fetch(`${larch}/ready`).catch(() => null))?.ok) {
-    assert.equal(server.exitCode, null, "larch has ended");
-    await pause(200);
-  }
-}
-
-async function expect(status, pending) {
-  const response = await pending;
-  const text = await response.text();
-  assert.equal(response.status, status, `${response.url}: ${text}`);
-  return text;
+  await runLarch(`access: ${JSON.stringify({ file: "access.yaml", oidc })}`, JSON.stringify(access));
 }
 
 async function checkTokens(issuer) {
@@ -108,20 +81,6 @@ async function checkTokens(issuer) {
   await expect(403, push(`${audience}?RS256`, "bank"));
   await expect(401, push("https://other.example.com?RS256", "shop"));
   console.log("ok: another tenant and another audience are refused");
-}
-
-// Follows redirects with a cookie jar for each host, and returns the last response.
-async function visit(jars, url, options = {}) {
-  const jar = (jars[new URL(url).host] ??= new Map());
-  const cookie = [...jar].map((pair) => pair.join("=")).join("; ");
-  const response = await fetch(url, { ...options, headers: { cookie }, redirect: "manual" });
-  for (const header of response.headers.getSetCookie()) {
-    const [, name, value] = header.match(/^([^=]+)=([^;]*)/);
-    if (value) jar.set(name, value);
-    else jar.delete(name);
-  }
-  const location = response.headers.get("location");
-  return location ? visit(jars, new URL(location, url)) : response;
 }
 
 async function checkLoginWithJar() {
