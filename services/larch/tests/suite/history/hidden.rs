@@ -6,7 +6,7 @@ use larch_logql::{EvaluationWatch, parse_selector};
 use larch_proto::sql::{Condition, Source, SourceKind, TableColumn, TableQuestion};
 use larch_proto::{
     AccessPolicy, AppendEntry, AppendRequest, AppendStream, Direction, FlushRequest, LabelsQuery, Pair,
-    Piece, Question, Selector,
+    Piece, Question, ResultPart, Selector,
 };
 use larch_role::Host;
 use larch_runtime::Scope;
@@ -45,6 +45,15 @@ enum Place {
     Fresh,
     Sealed,
     Stored,
+}
+
+/// The result of one question.
+struct Outcome {
+    /// Evaluations of visible values, and of hidden ones.
+    visible: usize,
+    hidden: usize,
+    /// Its rows or samples.
+    answer: String,
 }
 
 fn selector(text: &str) -> Vec<Selector> {
@@ -89,7 +98,7 @@ fn questions() -> Vec<Question> {
         r#"| json | msg=~"REGEX""#,
         r#"| json | user=~"REGEX""#,
         r#"| json text="msg" | text=~"REGEX""#,
-        r#"| json | msg!="other""#,
+        r#"| json | msg!="other" | trace=~"REGEX""#,
         r#"| trace=~"REGEX""#,
         r#"| pod=~"REGEX""#,
         r#"| regexp "link (?P<word>[a-z]+)" | word!="""#,
@@ -176,8 +185,7 @@ async fn fill(world: &World, readers: &TestReaders, reason: Option<Reason>, plac
     scope
 }
 
-/// For each question: the evaluations of visible values, and those of hidden ones.
-async fn count_evaluations(world: World, reason: Option<Reason>, place: Place) -> Vec<[usize; 2]> {
+async fn ask_all(world: World, reason: Option<Reason>, place: Place) -> Vec<Outcome> {
     let readers = TestReaders::build(&world, &SimDir::new(1)).await;
     let scope = fill(&world, &readers, reason, place).await;
     let policy = match reason {
@@ -185,7 +193,7 @@ async fn count_evaluations(world: World, reason: Option<Reason>, place: Place) -
         Some(Reason::NarrowedPolicy) => AccessPolicy::AnyOf(selector(r#"{env=~"x.*", pod=~"[a-z]+"}"#)),
         _ => AccessPolicy::Unrestricted,
     };
-    let mut counts = Vec::new();
+    let mut outcomes = Vec::new();
     for question in questions() {
         let restrict = |piece: &mut Piece| {
             piece.tenants[0].policy = policy.clone();
@@ -193,24 +201,27 @@ async fn count_evaluations(world: World, reason: Option<Reason>, place: Place) -
             piece.end = BASE.plus(RANGE).plus(Span::from_nanos(1));
         };
         let watch = EvaluationWatch::start();
-        readers.ask_with(&tenant(0), question, restrict).await.expect("an answer");
-        counts.push([watch.count(VISIBLE), watch.count(HIDDEN)]);
+        let mut parts = readers.ask_with(&tenant(0), question, restrict).await.expect("an answer");
+        parts.retain(|part| matches!(part, ResultPart::Entries(_) | ResultPart::Samples(_)));
+        let answer = format!("{parts:?}");
+        outcomes.push(Outcome { visible: watch.count(VISIBLE), hidden: watch.count(HIDDEN), answer });
     }
     drop(scope.close(Duration::from_secs(1)).await);
     readers.stop().await;
-    counts
+    outcomes
 }
 
 #[track_caller]
 fn check(place: Place) {
     use Reason::{Deleted, DeletedAfterTheRange, Expired, NarrowedPolicy, Policy};
     let mut problems = Vec::new();
-    let (alone, _) = run(1, |world| count_evaluations(world, None, place));
+    let (alone, _) = run(1, |world| ask_all(world, None, place));
     for reason in [Policy, NarrowedPolicy, Deleted, DeletedAfterTheRange, Expired] {
-        let (counts, _) = run(1, |world| count_evaluations(world, Some(reason), place));
+        let (outcomes, _) = run(1, |world| ask_all(world, Some(reason), place));
         for (index, question) in questions().iter().enumerate() {
-            let [visible, hidden] = counts[index];
-            if hidden > 0 || (visible == 0 && alone[index][0] > 0) {
+            let Outcome { visible, hidden, answer } = &outcomes[index];
+            assert_eq!(*answer, alone[index].answer, "{reason:?}: {question:?}");
+            if *hidden > 0 || *visible == 0 {
                 problems
                     .push(format!("{reason:?}: {hidden} hidden and {visible} visible values: {question:?}"));
             }
