@@ -42,7 +42,7 @@ impl AbsentClaims {
                 claims = names.chars().take(MAX_NAMES_CHARS).collect::<String>(),
                 suppressed,
                 "{} lacks the claim {}, so it gets no grants from it: assign a value to this subject, let the provider \
-                 send the claim with a mapper or a scope, or correct or empty access.oidc.{setting}",
+                 send the claim with a mapper or a scope, or change access.oidc.{setting}",
                 self.credential,
                 quoted(path),
             );
