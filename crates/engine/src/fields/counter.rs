@@ -196,12 +196,13 @@ impl FieldCounter {
     ) {
         let (has_many, mut skipped) = (texts.len() > self.capacity, 0);
         for (text, rows) in texts {
-            // Longer texts may become equal when they are cut.
-            let is_single = rows == 1 && (1..=MAX_TEXT_BYTES).contains(&text.len());
+            let value = value_of(text);
+            // Texts may become equal when they are cut or unescaped, and an invalid escape makes a value empty.
+            let is_single = rows == 1 && (1..=MAX_TEXT_BYTES).contains(&text.len()) && *value == *text;
             if has_many && is_single && self.fields[number].values.len() >= LISTED_VALUES {
                 skipped += 1;
             } else {
-                self.add(number, &value_of(text), rows);
+                self.add(number, &value, rows);
             }
         }
         if skipped > 0 {

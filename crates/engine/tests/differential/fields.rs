@@ -100,3 +100,37 @@ fn columns_agree_with_rows() {
         assert!(field.values.contains(&(value.to_owned(), want)), "{query}: {field:?}");
     }
 }
+
+/// Of a column with very many values, most are only counted. Those with an invalid escape are empty, and must not count.
+#[test]
+fn values_with_invalid_escapes_do_not_count_in_large_columns() {
+    let labels = Labels::from_pairs([("app", "shop")]).expect("labels");
+    for template in [r#"{"path":"c:\~%"}"#, r#"path="c:\~%" level=info"#] {
+        let line = |n: usize| template.replace('~', ["t", "q"][n % 2]).replace('%', &n.to_string());
+        let lines: Vec<String> = (0..3000).map(line).collect();
+        let mut rows = Vec::new();
+        for (n, line) in lines.iter().enumerate() {
+            let order = RowOrder { timestamp: Timestamp::from_secs(n as i64), stamp: PushStamp(0), index: 0 };
+            let stream = StreamId::of(&labels);
+            let row = InputRow {
+                stream,
+                labels: &labels,
+                order,
+                line: line.as_bytes(),
+                metadata: &[],
+                level: None,
+            };
+            rows.push(LooseRow { stream: 0, row, is_contested: false, is_tied: false });
+        }
+        let (chunk, planned) = store(&labels, &rows);
+        let query = r#"{app="shop"}"#;
+        let of_rows = count(query, |query, counter| query.read_rows(&rows, counter).expect("counts"));
+        let of_chunk = count(query, |query, counter| {
+            query.read_chunk(&planned, &chunk, &mut Decoder::new(), counter).expect("counts");
+        });
+        let rows_of = |counts: &FieldCounts| {
+            counts.fields.iter().find(|field| field.name == "path").expect("the field").rows
+        };
+        assert_eq!(rows_of(&of_chunk), rows_of(&of_rows), "{template}");
+    }
+}
