@@ -10,7 +10,6 @@ use larch_role::Host;
 use larch_runtime::{FileWatch, Guard, Module, Routes, Scope, StartError, StopPhase, spawn_job};
 use larch_telemetry::Spec;
 use larch_types::TenantId;
-use tokio::sync::Semaphore;
 use tracing::{debug, warn};
 
 use crate::api;
@@ -19,7 +18,7 @@ use crate::authenticate::Authenticator;
 use crate::budget::Budgets;
 use crate::caller::CallerApi;
 use crate::file::AccessFile;
-use crate::guard::{Gatekeeper, MAX_WAITING_BYTES, refuse_remote_operations, route_of};
+use crate::guard::{Gatekeeper, refuse_remote_operations, route_of};
 use crate::login::{KeyLogins, Login};
 use crate::oidc::Provider;
 use crate::password::PasswordChecker;
@@ -167,7 +166,6 @@ fn build(
         audit,
         former_tenant,
         denials: host.metrics.counter(DENIALS),
-        waiting: Semaphore::new(MAX_WAITING_BYTES),
     })
 }
 

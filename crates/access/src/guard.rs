@@ -1,23 +1,20 @@
 //! The middleware in front of all routes.
 
 use std::net::SocketAddr;
-use std::pin::pin;
 use std::sync::Arc;
 
 use axum::body::Body;
 use axum::extract::{ConnectInfo, MatchedPath, Request};
 use axum::middleware::Next;
 use axum::response::Response;
-use futures_util::future::poll_immediate;
 use http::header::{ACCEPT, CONTENT_TYPE, ORIGIN, RETRY_AFTER, WWW_AUTHENTICATE};
 use http::request::Parts;
 use http::{HeaderMap, HeaderValue, Method, StatusCode};
 use larch_api::{Authority, Denial, ORG_ID, SharedAuthority, name_tenant_from_url};
 use larch_proto::AccessPolicy;
-use larch_runtime::plain;
+use larch_runtime::{mark_authenticated, plain};
 use larch_telemetry::{Counter, Family};
 use larch_types::{ByteSize, ErrorKind, TenantId, TenantSet, quoted};
-use tokio::sync::Semaphore;
 
 use crate::audit::{Audit, Call};
 use crate::authenticate::Authenticator;
@@ -26,11 +23,6 @@ use crate::forwarding::{Voucher, take_identity};
 use crate::grant::{AccessRole, GrantedTenants, policy_of, tenants_with};
 use crate::principal::{Identity, Principal};
 use crate::routes::{Effect, GRPC_ROUTES, Need, requirement, scans};
-
-/// Memory of the requests that wait for the store, the provider or a password hash: some thousands of usual ones.
-pub(crate) const MAX_WAITING_BYTES: usize = 64 << 20;
-/// An estimate for the task and buffers of a request.
-const REQUEST_BYTES: usize = 16 << 10;
 
 /// Decides about each request while access control is on.
 pub(crate) struct Gatekeeper {
@@ -41,8 +33,6 @@ pub(crate) struct Gatekeeper {
     /// access control.
     pub(crate) former_tenant: Option<TenantId>,
     pub(crate) denials: Family<Counter, 1>,
-    /// Has one permit for each of `MAX_WAITING_BYTES`.
-    pub(crate) waiting: Semaphore,
 }
 
 /// Extension of a request that a page of another site has sent.
@@ -122,6 +112,7 @@ impl Gatekeeper {
             Err(denial) => return self.deny(&call, &head, &denial),
         };
         call.tenants = &authority.tenants;
+        mark_authenticated(&head.extensions);
 
         let file = Arc::clone(&authenticator.file);
         head.extensions.insert(Voucher { identity: principal.identity.clone(), file, time: now });
@@ -138,23 +129,11 @@ impl Gatekeeper {
         forwarded: Option<Identity>,
         is_push: bool,
     ) -> Result<Principal, Denial> {
-        let mut work = pin!(async {
-            let identity = match forwarded {
-                Some(identity) => identity,
-                None => self.authenticator.identify(head, self.audit.client_address(head)).await?,
-            };
-            self.authenticator.load(identity, is_push).await
-        });
-        // Most credentials are known. The others wait before any limit on requests in flight applies.
-        if let Some(result) = poll_immediate(&mut work).await {
-            return result;
-        }
-        let headers: usize = head.headers.iter().map(|(name, value)| name.as_str().len() + value.len()).sum();
-        let bytes = REQUEST_BYTES + headers + head.uri.query().map_or(0, str::len) + head.uri.path().len();
-        let room = self.waiting.try_acquire_many(u32::try_from(bytes).unwrap_or(u32::MAX));
-        let _room =
-            room.map_err(|_| Denial::unavailable("too many credentials wait to be checked; try again"))?;
-        work.await
+        let identity = match forwarded {
+            Some(identity) => identity,
+            None => self.authenticator.identify(head, self.audit.client_address(head)).await?,
+        };
+        self.authenticator.load(identity, is_push).await
     }
 
     /// The reason why a process is not ready names buckets and members, so it needs the role `monitor`.

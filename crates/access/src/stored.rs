@@ -175,6 +175,8 @@ impl StoredCredentials {
     /// Checks the credentials in use for revocations, those that have waited longest first.
     async fn refresh(&self) {
         let now = self.env.clock.monotonic();
+        // A client that hangs up leaves its fetch behind.
+        self.fetches.lock().retain(|_, fetch| fetch.strong_count() > 0);
         let mut due = Vec::new();
         for (credential, known) in self.known.lock().iter() {
             if !known.is_revoked && now.since(known.used) < IN_USE {

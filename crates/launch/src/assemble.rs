@@ -34,6 +34,10 @@ use crate::store_change::StoreCheck;
 use crate::store_match::StoreMatch;
 use crate::version;
 
+/// The page of the web interface, and the ways to it. A provider sends the browser back to the callback, which checks that
+/// this browser has begun the login.
+const ENTRANCES: &[&str] = &["/", "/ui", "/ui/", "/login", "/login/callback"];
+
 /// The kind of object store in the settings.
 pub(crate) fn choose_store(settings: &SharedSettings) -> Result<Backend, OpenError> {
     Backend::choose(&settings.common.storage, &settings.storage, &settings.schema)
@@ -108,7 +112,7 @@ pub(crate) fn assemble(
     if settings.serves_grpc || settings.has_cluster() {
         let for_clients = roles.grpc_for_clients.merge(forwarder.grpc_routes(&program.role_names()));
         let grpc = grpc_server(&host, &process, &access, for_clients, roles.grpc)?;
-        process.add(Arc::new(grpc.on(place.grpc_socket)));
+        process.add(Arc::new(grpc.on(place.grpc_socket).with_budget_of(&server)));
     }
     process.add(Arc::new(announcement));
     if loaded.is_demo {
@@ -130,6 +134,7 @@ fn http_routes(
 ) -> Routes {
     Routes {
         admin: admin.merge(program.pages.clone()),
+        entrances: ENTRANCES,
         data: roles.http.clone().merge(tenant_page(host)),
         // Receivers bound the size of forwarded bodies.
         self_bounded: roles.http_self_bounded.clone().merge(forwarder.routes(&program.role_names())),

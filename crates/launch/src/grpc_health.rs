@@ -9,8 +9,12 @@ use tonic_health::pb::health_check_response::ServingStatus;
 use tonic_health::pb::health_server::{Health, HealthServer};
 use tonic_health::pb::{HealthCheckRequest, HealthCheckResponse};
 
+/// A request has only the name of a service. The decoder reserves memory for the length that a client announces.
+const MAX_REQUEST_BYTES: usize = 1 << 10;
+
 pub(crate) fn routes(process: Process) -> Router {
-    Routes::new(HealthServer::new(Readiness(process))).prepare().into_axum_router().reset_fallback()
+    let service = HealthServer::new(Readiness(process)).max_decoding_message_size(MAX_REQUEST_BYTES);
+    Routes::new(service).prepare().into_axum_router().reset_fallback()
 }
 
 struct Readiness(Process);

@@ -56,7 +56,7 @@ pub use scope::{Failure, LateTasks, Scope};
 
 pub use server::{
     AdminPages, BodyError, BoundedBody, BuildDetails, ExtraPort, Guard, MemberTrust, Routes, SECRET_HEADERS,
-    Server, json, plain, raise_descriptor_limit,
+    Server, json, mark_authenticated, plain, raise_descriptor_limit,
 };
 pub use settings::{ClientAuthType, ServerSettings, ServerTlsSettings, TlsVersion, client_tls_files};
 pub use signal::Signals;

@@ -6,10 +6,11 @@
 //! This crate never starts Node.js and never answers with data of the server: its routes need no credential.
 
 use std::io::Read;
+use std::sync::{Arc, OnceLock};
 
 use axum::Router;
-use axum::body::Body;
-use axum::extract::{Path, RawQuery};
+use axum::body::{Body, Bytes};
+use axum::extract::{Path, RawQuery, State};
 use axum::http::header::{
     ACCEPT_ENCODING, CACHE_CONTROL, CONTENT_ENCODING, CONTENT_SECURITY_POLICY, CONTENT_TYPE, ETAG,
     IF_NONE_MATCH, LOCATION, REFERRER_POLICY, VARY, X_CONTENT_TYPE_OPTIONS,
@@ -37,10 +38,20 @@ const HEADERS: [(HeaderName, &str); 5] = [
     (VARY, "Accept-Encoding"),
 ];
 
+/// The content of each file of [`ASSETS`], once a client has asked for it without gzip. All responses share it.
+type Decompressed = [OnceLock<Result<Bytes, String>>; ASSETS.len()];
+
 pub fn routes() -> Router {
-    let index = async |headers: HeaderMap| serve("index.html", &headers);
-    let file = async |Path(name): Path<String>, headers: HeaderMap| serve(&name, &headers);
-    Router::new().route("/ui", get(add_slash)).route("/ui/", get(index)).route("/ui/{name}", get(file))
+    type Files = State<Arc<Decompressed>>;
+    let index = async |State(files): Files, headers: HeaderMap| serve(&files, "index.html", &headers);
+    let file = async |State(files): Files, Path(name): Path<String>, headers: HeaderMap| {
+        serve(&files, &name, &headers)
+    };
+    Router::new()
+        .route("/ui", get(add_slash))
+        .route("/ui/", get(index))
+        .route("/ui/{name}", get(file))
+        .with_state(Arc::new([const { OnceLock::new() }; ASSETS.len()]))
 }
 
 /// The page names its files relative to `/ui/`. The target is relative too, so that it keeps any path prefix.
@@ -49,10 +60,11 @@ async fn add_slash(RawQuery(query): RawQuery) -> Response {
     (StatusCode::FOUND, [(LOCATION, target)]).into_response()
 }
 
-fn serve(name: &str, request: &HeaderMap) -> Response {
-    let Some((_, compressed)) = ASSETS.iter().find(|(known, _)| *known == name) else {
+fn serve(files: &Decompressed, name: &str, request: &HeaderMap) -> Response {
+    let Some(index) = ASSETS.iter().position(|(known, _)| *known == name) else {
         return (StatusCode::NOT_FOUND, HEADERS, "the web interface has no such file\n").into_response();
     };
+    let (_, compressed) = ASSETS[index];
     let tag = entity_tag(compressed);
     // The tag is weak, because both encodings have it.
     let headers = (HEADERS, [(ETAG, format!("W/{tag}"))]);
@@ -61,17 +73,21 @@ fn serve(name: &str, request: &HeaderMap) -> Response {
     }
     let content_type = [(CONTENT_TYPE, content_type(name))];
     if accepts_gzip(request) {
-        return (headers, content_type, [(CONTENT_ENCODING, "gzip")], Body::from(*compressed))
-            .into_response();
+        return (headers, content_type, [(CONTENT_ENCODING, "gzip")], Body::from(compressed)).into_response();
     }
-    let mut content = Vec::new();
-    match GzDecoder::new(*compressed).read_to_end(&mut content) {
-        Ok(_) => (headers, content_type, Body::from(content)).into_response(),
+    match files[index].get_or_init(|| decompress(compressed)) {
+        Ok(content) => (headers, content_type, Body::from(content.clone())).into_response(),
         Err(error) => {
             (StatusCode::INTERNAL_SERVER_ERROR, format!("this binary has a damaged {name}: {error}\n"))
                 .into_response()
         }
     }
+}
+
+fn decompress(compressed: &[u8]) -> Result<Bytes, String> {
+    let mut content = Vec::new();
+    GzDecoder::new(compressed).read_to_end(&mut content).map_err(|error| error.to_string())?;
+    Ok(content.into())
 }
 
 /// A gzip file ends with the checksum and the length of its content.
@@ -106,6 +122,10 @@ fn entries(request: &HeaderMap, name: HeaderName) -> impl Iterator<Item = &str> 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn serve(name: &str, request: &HeaderMap) -> Response {
+        super::serve(&[const { OnceLock::new() }; ASSETS.len()], name, request)
+    }
 
     fn request(name: HeaderName, value: &str) -> HeaderMap {
         HeaderMap::from_iter([(name, value.parse().unwrap())])

@@ -5,6 +5,7 @@ mod browser;
 mod certificates;
 mod cluster;
 mod commands;
+mod floods;
 mod inputs;
 mod issuer;
 mod keys;

@@ -41,6 +41,41 @@ fn browsers_find_the_interface_behind_a_prefix() {
     }
 }
 
+/// Without TLS, a browser sends no `Sec-Fetch-*`, so a link looks like an image or a script.
+#[test]
+fn links_without_tls_lead_only_to_the_interface_and_its_login() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let settings = format!("{SETTINGS}server: {{http_path_prefix: /logs}}");
+    let larch = ServerProcess::start(with_config(binary("larch"), folder.path(), &settings));
+    let link = [("accept", "text/html"), ("referer", "http://wiki.example/")];
+    // The login is off.
+    for (path, status) in
+        [("", 302), ("/ui", 302), ("/ui/?q=a", 200), ("/login", 404), ("/login/callback", 404)]
+    {
+        assert_eq!(larch.request("GET", &format!("/logs{path}"), &link, "").status, status, "{path}");
+    }
+    for path in [
+        "/config",
+        "/metrics",
+        "/flush",
+        "/ingester/shutdown",
+        "/larch/api/v1/tenants",
+        "/loki/api/v1/labels",
+        "/ui/app.js",
+    ] {
+        assert_eq!(larch.request("GET", &format!("/logs{path}"), &link, "").status, 403, "{path}");
+    }
+    for other in
+        [("origin", "http://wiki.example"), ("sec-fetch-site", "cross-site"), ("host", "evil.example")]
+    {
+        assert_eq!(
+            larch.request("GET", "/logs/ui/", &[link[0], link[1], other], "").status,
+            403,
+            "{other:?}"
+        );
+    }
+}
+
 #[test]
 fn tenants_are_listed_from_memory_and_from_the_store() {
     let TestServer { _folder: folder, larch, .. } = TestServer::start(SETTINGS);

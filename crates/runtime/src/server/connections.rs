@@ -1,9 +1,10 @@
 //! Open connections of one listener.
 //!
-//! Their number is limited. When the limit is reached, the connections that have been idle for longest are closed,
-//! so that clients cannot block others by opening connections without using them.
+//! Their number is limited. When the limit is reached, the oldest connections that are anonymous or idle are closed,
+//! so that clients cannot block others by opening connections.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,6 +12,8 @@ use larch_telemetry::{Gauge, GaugeGuard};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
+
+use crate::server::anonymous::{Account, Budget};
 
 /// Closes one connection in sixteen at once, because closing takes up to [`CLOSE_TIME`] and more clients may be
 /// waiting.
@@ -28,6 +31,7 @@ struct ConnectionLimit {
     bound: usize,
     open: Mutex<ConnectionTable>,
     gauge: Gauge,
+    budget: Budget,
 }
 
 #[derive(Default)]
@@ -51,6 +55,7 @@ struct ConnectionActivity {
     usage: Mutex<Usage>,
     /// Notified when the connection must close for another client.
     must_close: Notify,
+    account: Account,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -59,7 +64,13 @@ struct Usage {
     idle_since: Instant,
     /// On a port for members, whether the peer has not proved to be one.
     is_stranger: bool,
-    is_evicted: bool,
+}
+
+/// A connection that may have to give way.
+struct Candidate {
+    connection: Connection,
+    usage: Usage,
+    is_anonymous: bool,
 }
 
 /// Marks the connection as active until the response is written.
@@ -79,17 +90,18 @@ pub(super) struct Entry {
 }
 
 impl Connections {
-    pub(super) fn new(bound: usize, gauge: Gauge) -> Self {
+    pub(super) fn new(bound: usize, gauge: Gauge, budget: Budget) -> Self {
         let bound = bound.clamp(1, Semaphore::MAX_PERMITS);
         let permits = Arc::new(Semaphore::new(bound));
-        Self(Arc::new(ConnectionLimit { permits, bound, open: Mutex::default(), gauge }))
+        Self(Arc::new(ConnectionLimit { permits, bound, open: Mutex::default(), gauge, budget }))
     }
 
-    /// Waits for a permit. Closes idle connections if none is free.
+    /// Waits for a permit. Closes other connections if none is free.
     ///
     /// # Cancel safety
     /// Dropping the future takes no permit.
-    pub(super) async fn admit(&self) -> Admission {
+    pub(super) async fn admit(&self, address: IpAddr) -> Admission {
+        self.0.budget.let_newcomers_pass().await;
         loop {
             let mut permit = Arc::clone(&self.0.permits).try_acquire_owned().ok();
             if permit.is_none() {
@@ -100,13 +112,13 @@ impl Connections {
             }
             if let Some(permit) = permit {
                 let permit = ConnectionPermit { _permit: permit, _counted: self.0.gauge.hold(1) };
-                return Admission { permit, entry: self.enter() };
+                return Admission { permit, entry: self.enter(address) };
             }
         }
     }
 
-    fn enter(&self) -> Entry {
-        let connection = Connection::new();
+    fn enter(&self, address: IpAddr) -> Entry {
+        let connection = Connection::new(Account::open(&self.0.budget, address));
         let mut open = self.0.open.lock();
         let number = open.next;
         open.next += 1;
@@ -114,23 +126,30 @@ impl Connections {
         Entry { connection, connections: self.clone(), number }
     }
 
-    /// Closes up to `count` connections, starting with those whose last request ended longest ago: those of strangers, or
-    /// if there are none, those without a request.
+    /// Closes up to `count` connections, starting with those whose last request ended longest ago. It takes anonymous
+    /// ones if there are so many that the newest stay. Otherwise it takes those of strangers, or if there are none,
+    /// those that are anonymous or have no request.
     fn evict(&self, count: usize) {
-        let mut found: Vec<(Usage, Connection)> = self
-            .0
-            .open
-            .lock()
-            .connections
-            .values()
-            .map(|connection| (*connection.0.usage.lock(), connection.clone()))
-            .collect();
-        let has_strangers = found.iter().any(|(usage, _)| usage.is_stranger);
-        found.retain(|(usage, _)| if has_strangers { usage.is_stranger } else { usage.requests == 0 });
-        found.sort_by_key(|(usage, _)| usage.idle_since);
-        for (_, connection) in found.into_iter().take(count) {
-            connection.0.usage.lock().is_evicted = true;
-            connection.close();
+        let open: Vec<Connection> = self.0.open.lock().connections.values().cloned().collect();
+        let mut found = Vec::new();
+        for connection in open {
+            let usage = *connection.0.usage.lock();
+            found.push(Candidate { usage, is_anonymous: connection.account().is_anonymous(), connection });
+        }
+        if found.iter().filter(|candidate| candidate.is_anonymous).count() > 2 * count {
+            found.retain(|candidate| candidate.is_anonymous);
+        } else if found.iter().any(|candidate| candidate.usage.is_stranger) {
+            found.retain(|candidate| candidate.usage.is_stranger);
+        } else {
+            found.retain(|candidate| candidate.is_anonymous || candidate.usage.requests == 0);
+        }
+        found.sort_by_key(|candidate| candidate.usage.idle_since);
+        for Candidate { connection, usage, is_anonymous } in found.into_iter().take(count) {
+            if is_anonymous || usage.is_stranger {
+                connection.account().evict();
+            } else {
+                connection.close();
+            }
         }
     }
 }
@@ -138,18 +157,18 @@ impl Connections {
 impl Drop for Entry {
     fn drop(&mut self) {
         self.connections.0.open.lock().connections.remove(&self.number);
+        self.connection.account().exempt();
     }
 }
 
 impl Connection {
-    pub(super) fn new() -> Self {
-        let usage = Mutex::new(Usage {
-            requests: 0,
-            idle_since: Instant::now(),
-            is_stranger: false,
-            is_evicted: false,
-        });
-        Self(Arc::new(ConnectionActivity { usage, must_close: Notify::new() }))
+    fn new(account: Account) -> Self {
+        let usage = Mutex::new(Usage { requests: 0, idle_since: Instant::now(), is_stranger: false });
+        Self(Arc::new(ConnectionActivity { usage, must_close: Notify::new(), account }))
+    }
+
+    pub(super) fn account(&self) -> &Account {
+        &self.0.account
     }
 
     pub(super) fn begin_request(&self) -> ActiveRequest {
@@ -172,10 +191,6 @@ impl Connection {
 
     pub(super) fn is_stranger(&self) -> bool {
         self.0.usage.lock().is_stranger
-    }
-
-    pub(super) fn is_evicted(&self) -> bool {
-        self.0.usage.lock().is_evicted
     }
 
     pub(super) fn close(&self) {
@@ -212,10 +227,17 @@ impl Drop for ActiveRequest {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
+    use larch_telemetry::Registry;
+
     use super::*;
 
     const MINUTE: Duration = Duration::from_secs(60);
+    const CLIENT: IpAddr = IpAddr::V4(std::net::Ipv4Addr::LOCALHOST);
+
+    pub(crate) fn new_connection() -> Connection {
+        Connection::new(Account::open(&Budget::new(&Registry::default()), CLIENT))
+    }
 
     async fn is_closed(connection: &Connection) -> bool {
         tokio::time::timeout(Duration::ZERO, connection.must_close()).await.is_ok()
@@ -223,19 +245,24 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn the_longest_idle_connection_gives_way() {
-        let connections = Connections::new(3, Gauge::default());
+        let connections = Connections::new(3, Gauge::default(), Budget::new(&Registry::default()));
         let mut open = Vec::new();
         for _ in 0..3 {
-            open.push(connections.admit().await);
+            let admission = connections.admit(CLIENT).await;
+            admission.entry.connection.account().exempt();
+            open.push(admission);
             tokio::time::sleep(MINUTE).await;
         }
         let request = open[0].entry.connection.begin_request();
-        assert!(tokio::time::timeout(CLOSE_TIME / 2, connections.admit()).await.is_err(), "all are taken");
+        assert!(
+            tokio::time::timeout(CLOSE_TIME / 2, connections.admit(CLIENT)).await.is_err(),
+            "all are taken"
+        );
         assert!(!is_closed(&open[0].entry.connection).await, "it has a request");
         assert!(is_closed(&open[1].entry.connection).await);
         assert!(!is_closed(&open[2].entry.connection).await, "it is idle for less long");
         drop(open.remove(1));
-        let admission = connections.admit().await;
+        let admission = connections.admit(CLIENT).await;
         assert_eq!(connections.0.gauge.get(), 3);
         drop((admission, request, open));
         assert_eq!((connections.0.gauge.get(), connections.0.open.lock().connections.len()), (0, 0));
@@ -243,7 +270,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn idle_time_begins_with_the_last_answer() {
-        let connection = Connection::new();
+        let connection = new_connection();
         let begun = Instant::now();
         let requests = async {
             tokio::time::sleep(MINUTE / 2).await;

@@ -12,8 +12,10 @@
 //! ```
 //!
 //! Requests without these headers come from other clients and are allowed. A page cannot remove them, except
-//! `Referer`. That header is only used if the browser sends no other.
+//! `Referer`. That header is only used if the browser sends no other. Browsers send `Sec-Fetch-*` only with TLS or to
+//! `localhost`.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use axum::body::Body;
@@ -22,15 +24,26 @@ use axum::middleware::Next;
 use axum::response::Response;
 use http::header::{CONNECTION, HeaderValue, ORIGIN, REFERER};
 use http::uri::Authority;
-use http::{HeaderMap, Method, StatusCode, Uri};
+use http::{Method, StatusCode, Uri};
 
 use crate::server::answers::plain;
 use crate::server::host::{OwnHosts, name_of, requested_host};
+
+/// A refusal quotes this much of a header: the longest host name.
+const MAX_QUOTED_BYTES: usize = 253;
+
+/// The state of [`allow_links`].
+#[derive(Clone)]
+pub(super) struct LinkRules {
+    pub(super) own: Arc<OwnHosts>,
+    pub(super) entrances: &'static [&'static str],
+}
 
 /// Refuses requests without a valid host, and requests for other hosts.
 pub(super) async fn check_host(State(own): State<Arc<OwnHosts>>, request: Request, next: Next) -> Response {
     match requested_host(&request) {
         Ok(Some(host)) if !own.answers_to(&host) => {
+            let host = shortened(host.as_str().as_bytes());
             let text = format!(
                 "unknown host {host}: this server listens on loopback only; if the name is meant to lead here, add it \
                  to server.allowed_hosts\n"
@@ -53,20 +66,23 @@ pub(super) async fn refuse_foreign_pages(
     next: Next,
 ) -> Response {
     match foreign_site(&request, &own) {
-        Some(site) => refusal(&site),
+        Some(site) => refusal(site),
         None => next.run(request).await,
     }
 }
 
 /// Middleware for pages for people. Links on other sites may lead to them.
-pub(super) async fn allow_links(State(own): State<Arc<OwnHosts>>, request: Request, next: Next) -> Response {
-    match foreign_site(&request, &own) {
-        Some(site) if !is_followed_link(&request) => refusal(&site),
+pub(super) async fn allow_links(State(rules): State<LinkRules>, request: Request, next: Next) -> Response {
+    let is_allowed = is_followed_link(&request)
+        || (may_be_link_without_tls(&request) && rules.entrances.contains(&request.uri().path()));
+    match foreign_site(&request, &rules.own) {
+        Some(site) if !is_allowed => refusal(site),
         _ => next.run(request).await,
     }
 }
 
-fn refusal(site: &str) -> Response {
+fn refusal(site: &HeaderValue) -> Response {
+    let site = shortened(site.as_bytes());
     let text = format!(
         "requests from pages of other sites are refused ({site}); to trust the pages of a host, add it to \
          server.allowed_hosts\n"
@@ -75,20 +91,20 @@ fn refusal(site: &str) -> Response {
 }
 
 /// The page that sends the request, if it belongs to another site.
-fn foreign_site(request: &Request<Body>, own: &OwnHosts) -> Option<String> {
+fn foreign_site<'a>(request: &'a Request<Body>, own: &OwnHosts) -> Option<&'a HeaderValue> {
     let headers = request.headers();
-    let page = text(headers, ORIGIN.as_str()).or_else(|| text(headers, REFERER.as_str()));
-    let page_url = page.as_ref().and_then(|page| page.parse::<Uri>().ok());
+    let page = headers.get(ORIGIN).or_else(|| headers.get(REFERER));
+    let page_url = page.and_then(|page| Uri::try_from(page.as_bytes()).ok());
     if let Some(host) = page_url.as_ref().and_then(Uri::authority)
         && own.trusts_pages_of(host)
     {
         return None;
     }
-    match text(headers, "sec-fetch-site").as_deref() {
+    match headers.get("sec-fetch-site") {
         // `none`: the user typed the address.
-        Some("same-origin" | "none") => None,
+        Some(site) if site == "same-origin" || site == "none" => None,
         // `same-site`: another port of this host, or another host of the same domain.
-        Some(site) => Some(page.unwrap_or_else(|| site.to_owned())),
+        Some(site) => Some(page.unwrap_or(site)),
         None => {
             let host = requested_host(request).ok().flatten();
             let is_own = page_url.is_some_and(|page| host.is_some_and(|host| is_same_origin(&page, &host)));
@@ -112,14 +128,20 @@ fn is_same_origin(page: &Uri, host: &Authority) -> bool {
 
 /// Whether the user clicked a link. The page with the link cannot read the response.
 fn is_followed_link(request: &Request<Body>) -> bool {
-    let header = |name| text(request.headers(), name);
-    request.method() == Method::GET
-        && header("sec-fetch-mode").as_deref() == Some("navigate")
-        && header("sec-fetch-dest").as_deref() == Some("document")
+    let has = |name: &str, value: &str| request.headers().get(name).is_some_and(|found| found == value);
+    request.method() == Method::GET && has("sec-fetch-mode", "navigate") && has("sec-fetch-dest", "document")
 }
 
-fn text(headers: &HeaderMap, name: &str) -> Option<String> {
-    headers.get(name).map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned())
+/// Such a link has only a `Referer`, like an image, a script or a frame.
+fn may_be_link_without_tls(request: &Request<Body>) -> bool {
+    let headers = request.headers();
+    request.method() == Method::GET
+        && !headers.contains_key(ORIGIN)
+        && !headers.contains_key("sec-fetch-site")
+}
+
+fn shortened(header: &[u8]) -> Cow<'_, str> {
+    String::from_utf8_lossy(&header[..header.len().min(MAX_QUOTED_BYTES)])
 }
 
 #[cfg(test)]

@@ -11,7 +11,8 @@ use axum::response::Response;
 use http::HeaderValue;
 use larch_types::{ErrorKind, Span};
 
-use crate::server::body::keep_with_body;
+use crate::server::anonymous::mark_authenticated;
+use crate::server::body::{BoundedBody, keep_with_body};
 use crate::server::connections::Connection;
 use crate::server::descriptors::{GRPC_SHARE, connection_bound};
 use crate::server::gate::{Gate, MAX_IN_FLIGHT};
@@ -28,8 +29,10 @@ pub(super) const ALPN_WITH_MEMBERS: &[&[u8]] = &[crate::tls::MEMBER_PROTOCOL, b"
 const DEFAULT_CONNECTIONS: usize = 4_096;
 /// Default time without a call after which a connection is closed. Clients reconnect when necessary.
 const DEFAULT_IDLE: Duration = Duration::from_secs(5 * 60);
-/// Time for a handshake, and for a write to make progress. The keepalive notices a silent peer earlier.
+/// Time for a handshake, a health check, and for a write to make progress. The keepalive notices a silent peer earlier.
 const CLIENT_TIMEOUT: Duration = Duration::from_secs(20);
+/// A health check has only the name of a service.
+const MAX_ADMIN_BODY_BYTES: u64 = 4 << 10;
 
 pub(super) fn bounds(settings: &ServerSettings) -> Bounds {
     let idle = settings.grpc_server_max_connection_idle;
@@ -38,8 +41,7 @@ pub(super) fn bounds(settings: &ServerSettings) -> Bounds {
         connections: connection_bound(settings.grpc_listen_conn_limit, DEFAULT_CONNECTIONS, GRPC_SHARE),
         timeouts: ClientTimeouts { head: CLIENT_TIMEOUT, write: CLIENT_TIMEOUT },
         idle: if idle == Span::MAX { DEFAULT_IDLE } else { idle.to_std() },
-        // A querier may pause reading from one ingester while it processes rows of others.
-        unread: Duration::MAX,
+        unread: CLIENT_TIMEOUT,
         has_members: true,
         http2_only: true,
         http2_streams: Some(settings.grpc_server_max_concurrent_streams).filter(|streams| *streams > 0),
@@ -58,6 +60,7 @@ pub(super) fn router(routes: Routes, gate: Gate, observer: Arc<Observer>) -> Rou
     let internal = routes.internal.layer(from_fn_with_state(Gate::new(MAX_IN_FLIGHT), pass_gate));
     routes
         .admin
+        .layer(from_fn(bound_admin_body))
         .merge(public)
         .merge(internal.layer(from_fn(refuse_strangers)))
         .fallback(async || status(UNIMPLEMENTED, "no such service"))
@@ -85,9 +88,18 @@ async fn refuse_strangers(request: Request, next: Next) -> Response {
     status(ErrorKind::Unavailable.grpc(), "this service is only for members of the cluster")
 }
 
+async fn bound_admin_body(request: Request, next: Next) -> Response {
+    next.run(request.map(|body| Body::new(BoundedBody::new(body, MAX_ADMIN_BODY_BYTES, CLIENT_TIMEOUT))))
+        .await
+}
+
 async fn pass_gate(State(gate): State<Gate>, request: Request, next: Next) -> Response {
     match gate.enter(request.headers()) {
-        Ok(permit) => next.run(request).await.map(|body| keep_with_body(body, permit)),
+        Ok(permit) => {
+            // Without access control, every call that gets this far is allowed.
+            mark_authenticated(request.extensions());
+            next.run(request).await.map(|body| keep_with_body(body, permit))
+        }
         Err(_) => status(ErrorKind::Unavailable.grpc(), "too many calls in flight"),
     }
 }

@@ -15,14 +15,17 @@ use std::sync::Arc;
 use futures_util::future::select;
 use rustls::pki_types::CertificateDer;
 use rustls::server::Acceptor;
-use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio_rustls::LazyConfigAcceptor;
 
+use crate::server::anonymous::MeteredSocket;
 use crate::tls::{CertificateNames, ClusterKey, KEY_DOMAIN, Keyring, PortTls, Stream, buffered};
 
 /// First byte of a TLS handshake. No HTTP request starts with it.
 const TLS_HANDSHAKE: u8 = 0x16;
+
+/// The read buffer, and the state of a TLS session.
+const TLS_BYTES: usize = 48 << 10;
 
 /// How a port recognizes the other processes of the cluster. The default trusts nobody.
 #[derive(Debug, Clone, Default)]
@@ -71,13 +74,14 @@ pub(super) struct PeerCertificate {
 
 impl Handshake {
     /// The caller must set a timeout.
-    pub(super) async fn accept(&self, stream: TcpStream, first_byte: u8) -> io::Result<AcceptedStream> {
+    pub(super) async fn accept(&self, stream: MeteredSocket, first_byte: u8) -> io::Result<AcceptedStream> {
         let keys = self.trust.keyring.get();
         let unchecked = keys.allows_plain_calls().then_some(Credential::Unchecked);
         if self.allows_plain_text && first_byte != TLS_HANDSHAKE {
             let peer = Peer { credential: unchecked, certificate: None };
             return Ok(AcceptedStream { stream: Box::new(stream), peer });
         }
+        stream.account.keep(TLS_BYTES);
         let start = LazyConfigAcceptor::new(Acceptor::default(), buffered(stream)).await?;
         let name = start.client_hello().server_name().unwrap_or_default().to_owned();
         if name.ends_with(KEY_DOMAIN) {

@@ -12,10 +12,11 @@ use http::header::LOCATION;
 use http::{StatusCode, Uri};
 use larch_types::Span;
 
+use crate::server::anonymous::mark_authenticated;
 use crate::server::answers::{method_not_allowed, not_found, plain};
 use crate::server::body::{BoundedBody, keep_with_body};
 use crate::server::descriptors::{HTTP_SHARE, connection_bound};
-use crate::server::foreign::{allow_links, check_host, refuse_foreign_pages};
+use crate::server::foreign::{LinkRules, allow_links, check_host, refuse_foreign_pages};
 use crate::server::gate::Gate;
 use crate::server::host::OwnHosts;
 use crate::server::io::ClientTimeouts;
@@ -78,8 +79,9 @@ pub(super) fn router(
     let data = bounded(routes.data, MAX_BODY_BYTES).merge(bounded(routes.self_bounded, u64::MAX));
     let gated = guarded(data.layer(from_fn_with_state(gate, pass_gate)), routes.guard.as_ref())
         .layer(from_fn_with_state(Arc::clone(&own_hosts), refuse_foreign_pages));
+    let links = LinkRules { own: Arc::clone(&own_hosts), entrances: routes.entrances };
     let admin = guarded(bounded(routes.admin, MAX_BODY_BYTES), routes.guard.as_ref())
-        .layer(from_fn_with_state(Arc::clone(&own_hosts), allow_links));
+        .layer(from_fn_with_state(links, allow_links));
     let mut router = admin.merge(gated);
     router = router.fallback(async || not_found()).method_not_allowed_fallback(async || method_not_allowed());
     let prefix = settings.http_path_prefix.trim_end_matches('/');
@@ -128,7 +130,11 @@ async fn bound_body(request: Request, next: Next, max_bytes: u64, read_timeout: 
 
 async fn pass_gate(State(gate): State<Gate>, request: Request, next: Next) -> Response {
     match gate.enter(request.headers()) {
-        Ok(permit) => next.run(request).await.map(|body| keep_with_body(body, permit)),
+        Ok(permit) => {
+            // Without access control, every request that gets this far is allowed.
+            mark_authenticated(request.extensions());
+            next.run(request).await.map(|body| keep_with_body(body, permit))
+        }
         Err(error) => plain(StatusCode::SERVICE_UNAVAILABLE, format!("{error}\n")),
     }
 }

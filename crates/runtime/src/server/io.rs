@@ -12,6 +12,7 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, Sleep};
 
+use crate::server::anonymous::Frames;
 use crate::server::connections::Connection;
 
 /// Timeouts for the client.
@@ -23,16 +24,13 @@ pub(super) struct ClientTimeouts {
     pub(super) write: Duration,
 }
 
-/// The first bytes of an HTTP/2 connection. It has frames instead of heads.
-const HTTP2_PREFACE: &[u8] = b"PRI * HT";
-
 pub(super) struct GuardedIo<S, K> {
     inner: S,
     timeouts: ClientTimeouts,
     connection: Connection,
     /// Whether bytes have arrived since the last response.
     head_begun: bool,
-    is_http2: bool,
+    frames: Frames,
     read_timer: Option<Pin<Box<Sleep>>>,
     write_timer: Option<Pin<Box<Sleep>>>,
     /// Dropped with the socket.
@@ -46,7 +44,7 @@ impl<S, K> GuardedIo<S, K> {
             timeouts,
             connection,
             head_begun: false,
-            is_http2: false,
+            frames: Frames::default(),
             read_timer: None,
             write_timer: None,
             _kept: kept,
@@ -54,7 +52,7 @@ impl<S, K> GuardedIo<S, K> {
     }
 
     fn is_reading_head(&self) -> bool {
-        self.head_begun && !self.is_http2 && !self.connection.has_requests()
+        self.head_begun && !self.frames.is_http2() && !self.connection.has_requests()
     }
 }
 
@@ -81,13 +79,9 @@ impl<S: AsyncRead + Unpin, K: Unpin> AsyncRead for GuardedIo<S, K> {
         buf: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         let this = &mut *self;
-        let before = buf.filled().len();
-        match Pin::new(&mut this.inner).poll_read(cx, buf) {
+        match this.frames.poll_read(&mut this.inner, this.connection.account(), cx, buf) {
             Poll::Ready(done) => {
-                if !this.head_begun {
-                    this.is_http2 |= buf.filled()[before..].starts_with(HTTP2_PREFACE);
-                    this.head_begun = true;
-                }
+                this.head_begun = true;
                 Poll::Ready(done)
             }
             Poll::Pending if this.is_reading_head() => {
@@ -148,12 +142,13 @@ mod tests {
     use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
 
     use super::*;
+    use crate::server::connections::tests::new_connection;
 
     const CLIENT_TIMEOUT: ClientTimeouts =
         ClientTimeouts { head: Duration::from_secs(30), write: Duration::from_secs(10) };
 
     fn guarded(server: DuplexStream) -> GuardedIo<DuplexStream, ()> {
-        GuardedIo::new(server, CLIENT_TIMEOUT, Connection::new(), ())
+        GuardedIo::new(server, CLIENT_TIMEOUT, new_connection(), ())
     }
 
     async fn seconds_until_error<T>(wait: impl Future<Output = io::Result<T>>) -> u64 {
@@ -197,10 +192,10 @@ mod tests {
         let mut idle = guarded(server);
         assert!(tokio::time::timeout(hour, idle.read(&mut bytes)).await.is_err());
 
-        let (mut client, server) = duplex(8);
+        let (mut client, server) = duplex(64);
         let mut http2 = guarded(server);
-        client.write_all(HTTP2_PREFACE).await.unwrap();
-        http2.read_exact(&mut bytes).await.unwrap();
+        client.write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n").await.unwrap();
+        http2.read_exact(&mut [0; 24]).await.unwrap();
         assert!(tokio::time::timeout(hour, http2.read(&mut bytes)).await.is_err());
 
         let (mut client, server) = duplex(8);

@@ -1,5 +1,6 @@
 //! Accepts connections and serves them until the scope stops.
 
+use std::io;
 use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::Arc;
@@ -8,8 +9,8 @@ use std::time::Duration;
 use axum::body::Body;
 use axum::extract::ConnectInfo;
 use futures_util::future::{Either, select};
-use http::header::{ALLOW, HeaderValue};
-use http::{Request, Response};
+use http::header::{ALLOW, CONNECTION, HeaderValue};
+use http::{Request, Response, Version};
 use hyper::body::Incoming;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
@@ -20,6 +21,7 @@ use tower::ServiceExt;
 use tracing::{debug, warn};
 
 use crate::Scope;
+use crate::server::anonymous::{Budget, MeteredSocket, RequestCharge};
 use crate::server::body::keep_with_body;
 use crate::server::connections::{Admission, CLOSE_TIME, Connection, Connections};
 use crate::server::handshake::{AcceptedStream, Handshake, Peer};
@@ -34,7 +36,8 @@ pub(crate) struct Bounds {
     pub(crate) timeouts: ClientTimeouts,
     /// Time without a request after which a connection is closed.
     pub(crate) idle: Duration,
-    /// Interval at which unread responses are checked.
+    /// Interval at which unread responses are checked. Members are exempt: a querier may pause reading from one
+    /// ingester while it processes rows of others.
     pub(crate) unread: Duration,
     /// Whether the port tells members from strangers. When it is full, it closes connections of strangers at once.
     pub(crate) has_members: bool,
@@ -53,14 +56,15 @@ pub(super) struct Listener {
     pub(crate) sockets: Vec<(TcpListener, axum::Router)>,
     pub(crate) handshake: Handshake,
     pub(crate) bounds: Bounds,
+    pub(crate) budget: Budget,
     pub(crate) metrics: Registry,
 }
 
 /// After its credential has expired, a peer has this long to move new calls to another connection.
 const EXPIRY_NOTICE: Duration = Duration::from_secs(10);
 
-/// Time for its running calls to finish then: twice the default timeout of queries.
-const EXPIRY_GRACE: Duration = Duration::from_mins(2);
+/// Time for running calls to finish after that, or after a stalled response: twice the default timeout of queries.
+const GRACE: Duration = Duration::from_mins(2);
 
 /// The default of Go's servers. Requests with large cookies and long queries fit.
 const MAX_HEAD_BYTES: u32 = 1 << 20;
@@ -82,7 +86,7 @@ impl Listener {
     /// Starts accepting connections. They are tasks of the same scope and end with it.
     pub(crate) fn spawn(self, scope: &Scope) {
         let gauge = self.metrics.gauge(CONNECTIONS).with([self.protocol]);
-        let connections = Connections::new(self.bounds.connections, gauge);
+        let connections = Connections::new(self.bounds.connections, gauge, self.budget);
         self.metrics
             .gauge(CONNECTIONS_LIMIT)
             .with([self.protocol])
@@ -112,11 +116,17 @@ async fn accept_all(server: Arc<ConnectionServer>, socket: TcpListener, router: 
             }
         };
         // Further clients wait in the kernel's queue, which has a limit.
-        let Some(admission) = scope.until_cancelled(server.connections.admit()).await else { return };
+        let Some(admission) = scope.until_cancelled(server.connections.admit(peer.ip())).await else {
+            return;
+        };
         let (server, router, inner) = (Arc::clone(&server), router.clone(), scope.clone());
         scope.spawn("connection", async move {
-            if let Err(error) = server.serve(stream, peer, router, admission, &inner).await {
-                debug!(%peer, %error, "connection ended early");
+            let account = admission.entry.connection.account().clone();
+            let serving = pin!(server.serve(stream, peer, router, admission, &inner));
+            match select(pin!(account.evicted()), pin!(account.take_turns(serving))).await {
+                Either::Left(_) => debug!(%peer, "connection gave way to others"),
+                Either::Right((Err(error), _)) => debug!(%peer, %error, "connection ended early"),
+                Either::Right((Ok(()), _)) => {}
             }
         });
     }
@@ -151,7 +161,7 @@ enum CloseReason {
     Age,
     /// The key or the certificate of the peer is no longer trusted.
     Expired,
-    /// It was idle for too long, or another client needs its permit.
+    /// It was idle for too long, another client needs its permit, or it holds too much.
     Idle,
 }
 
@@ -164,7 +174,7 @@ impl ConnectionServer {
         stream: TcpStream,
         connection: &Connection,
         scope: &Scope,
-    ) -> std::io::Result<Option<AcceptedStream>> {
+    ) -> io::Result<Option<AcceptedStream>> {
         // Responses are written in large pieces, so waiting for more data would only delay them.
         stream.set_nodelay(true)?;
         let unknown = Peer::default();
@@ -172,6 +182,7 @@ impl ConnectionServer {
         let handshake = Box::pin(async {
             let mut first = [0];
             stream.peek(&mut first).await?;
+            let stream = MeteredSocket::new(stream, connection.account().clone());
             tokio::time::timeout(HANDSHAKE_TIMEOUT, self.handshake.accept(stream, first[0])).await?
         });
         match select(handshake, closed).await {
@@ -194,20 +205,19 @@ impl ConnectionServer {
         let Some(AcceptedStream { stream, mut peer }) = accepted else { return Ok(()) };
         peer.credential = peer.credential.filter(|_| self.bounds.has_members);
         connection.set_stranger(self.bounds.has_members && peer.credential.is_none());
+        if peer.credential.is_some() {
+            connection.account().exempt();
+        }
         let Admission { permit, entry: _entry } = admission;
         let io = TokioIo::new(GuardedIo::new(stream, self.bounds.timeouts, connection.clone(), permit));
         let unread = UnreadAnswers::default();
         let service = service_fn(|mut request: Request<Incoming>| {
-            request.extensions_mut().insert(connection.clone());
+            request.extensions_mut().insert(ConnectInfo(address));
             if let Some(certificate) = &peer.certificate {
                 request.extensions_mut().insert(certificate.names.clone());
             }
-            let (router, active, unread) = (router.clone(), connection.begin_request(), unread.clone());
-            async move {
-                let response = answer(router, request.map(Body::new), address).await;
-                let watched = |body| unread.watch(keep_with_body(body, active));
-                Ok::<_, std::convert::Infallible>(response.map(watched))
-            }
+            let unread = peer.credential.is_none().then(|| unread.clone());
+            begin_request(request, router.clone(), connection.clone(), unread)
         });
         let mut serving = pin!(self.builder.serve_connection_with_upgrades(io, service));
         let done = pin!(async {
@@ -224,10 +234,23 @@ impl ConnectionServer {
                 }
             }
         });
-        match select(done, pin!(unread.give_up_unread(self.bounds.unread))).await {
+        match select(done, pin!(self.is_stalled(&unread, &connection))).await {
             Either::Left((done, _)) => done,
-            Either::Right((never, _)) => match never {},
+            Either::Right(_) => Err("the client does not read a response".into()),
         }
+    }
+
+    /// Asks the connection to close after a stalled response, and resolves when it must be closed by force. It may come
+    /// from a proxy, and have requests of other clients.
+    async fn is_stalled(&self, unread: &UnreadAnswers, connection: &Connection) {
+        unread.give_up_unread(self.bounds.unread).await;
+        connection.close();
+        let further = async {
+            loop {
+                unread.give_up_unread(self.bounds.unread).await;
+            }
+        };
+        select(pin!(tokio::time::sleep(GRACE)), pin!(further)).await;
     }
 
     async fn asked_to_close(&self, connection: &Connection, peer: &Peer, scope: &Scope) -> CloseReason {
@@ -250,9 +273,8 @@ impl ConnectionServer {
             CloseReason::Expired => {
                 tokio::time::sleep(EXPIRY_NOTICE).await;
                 connection.set_stranger(true);
-                tokio::time::sleep(EXPIRY_GRACE).await;
+                tokio::time::sleep(GRACE).await;
             }
-            CloseReason::Idle if connection.is_stranger() && connection.is_evicted() => {}
             CloseReason::Idle if connection.is_stranger() => tokio::time::sleep(CLOSE_TIME).await,
             // A request may have arrived just before.
             CloseReason::Idle => connection.idle_for(CLOSE_TIME).await,
@@ -277,13 +299,41 @@ fn builder(bounds: &Bounds) -> auto::Builder<TokioExecutor> {
     builder
 }
 
-async fn answer(router: axum::Router, mut request: Request<Body>, peer: SocketAddr) -> Response<Body> {
+/// Counts and charges a request at once, before its task runs. `unread` is `None` for a member.
+fn begin_request(
+    mut request: Request<Incoming>,
+    router: axum::Router,
+    connection: Connection,
+    unread: Option<UnreadAnswers>,
+) -> impl Future<Output = io::Result<Response<Body>>> {
+    request.extensions_mut().insert(connection.clone());
+    let active = connection.begin_request();
+    let charge = unread.is_some().then(|| RequestCharge::new(connection.account(), &mut request));
+    async move {
+        if connection.account().is_evicted() {
+            return Err(io::ErrorKind::ConnectionAborted.into());
+        }
+        let version = request.version();
+        let mut response = answer(router, request.map(Body::new)).await;
+        let (Some(unread), Some(charge)) = (unread, charge) else {
+            return Ok(response.map(|body| keep_with_body(body, active)));
+        };
+        charge.answer(&response);
+        match connection.account().is_overdrawn() {
+            true if version == Version::HTTP_2 => connection.close(),
+            true => drop(response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"))),
+            false => {}
+        }
+        Ok(response.map(|body| unread.watch(body, (active, charge))))
+    }
+}
+
+async fn answer(router: axum::Router, mut request: Request<Body>) -> Response<Body> {
     match clean(request.uri()) {
         PathCleanup::AsIs => {}
         PathCleanup::Rewritten(uri) => *request.uri_mut() = uri,
         PathCleanup::Redirect(redirect) => drop(request.extensions_mut().insert(redirect)),
     }
-    request.extensions_mut().insert(ConnectInfo(peer));
     let mut response = match router.oneshot(request).await {
         Ok(response) => response,
         Err(never) => match never {},

@@ -2,6 +2,7 @@
 //! concurrent requests, unread responses, and the time for each.
 
 mod admin;
+mod anonymous;
 mod answers;
 mod body;
 mod connections;
@@ -26,6 +27,7 @@ mod source;
 mod unread;
 
 pub use admin::{AdminPages, BuildDetails};
+pub use anonymous::mark_authenticated;
 pub use answers::{json, plain};
 pub use body::{BodyError, BoundedBody};
 pub use descriptors::raise_descriptor_limit;

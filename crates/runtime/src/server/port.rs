@@ -7,10 +7,11 @@ use futures_util::future::BoxFuture;
 use larch_telemetry::Registry;
 use larch_types::with_causes;
 use parking_lot::Mutex;
-use tokio::net::TcpListener;
+use tokio::net::{TcpListener, TcpSocket, lookup_host};
 use tokio::sync::watch;
 use tracing::info;
 
+use crate::server::anonymous::Budget;
 use crate::server::extra_port::ExtraPort;
 use crate::server::gate::{Gate, MAX_IN_FLIGHT};
 use crate::server::handshake::{Handshake, MemberTrust};
@@ -23,6 +24,10 @@ use crate::settings::{ServerSettings, ServerTlsSettings};
 use crate::tls::PortTls;
 use crate::{Env, FileWatch, Module, Scope, StartError, StopPhase};
 
+/// Connections that wait in the kernel: the most that Linux allows by default. A flood fills the usual 128 at once, and each
+/// client that finds the queue full waits for a second or more.
+const BACKLOG: u32 = 4_096;
+
 /// The HTTP or the gRPC port.
 pub struct Server {
     protocol: Protocol,
@@ -33,6 +38,7 @@ pub struct Server {
     extra_ports: Vec<ExtraPort>,
     metrics: Registry,
     gate: Gate,
+    budget: Budget,
     observer: Arc<Observer>,
     routes: Mutex<Option<Routes>>,
     address: Mutex<Option<SocketAddr>>,
@@ -58,12 +64,31 @@ impl Server {
         let observer = Observer::new(env.clone(), protocol, &settings, &metrics);
         let (gate, routes) = (Gate::new(MAX_IN_FLIGHT), Mutex::new(Some(routes)));
         let (trust, socket, extra_ports, address) = Default::default();
-        Self { protocol, settings, env, trust, socket, extra_ports, metrics, gate, observer, routes, address }
+        let budget = Budget::new(&metrics);
+        Self {
+            protocol,
+            settings,
+            env,
+            trust,
+            socket,
+            extra_ports,
+            metrics,
+            gate,
+            budget,
+            observer,
+            routes,
+            address,
+        }
     }
 
     /// Lets the other processes of a cluster connect.
     pub fn trusting(self, trust: MemberTrust) -> Self {
         Self { trust, ..self }
+    }
+
+    /// Shares the memory for anonymous clients with the other port of the process.
+    pub fn with_budget_of(self, other: &Self) -> Self {
+        Self { budget: other.budget.clone(), ..self }
     }
 
     /// Uses a socket that is bound already instead of the port in the settings.
@@ -131,7 +156,8 @@ impl Server {
             tls.is_none() || (self.protocol == Protocol::Http && settings.http_tls_optional);
         let certificate = tls.map(|tls| self.watch_tls(tls, alpn, scope));
         let handshake = Handshake { certificate, allows_plain_text, trust: self.trust.clone() };
-        Listener { protocol, sockets, handshake, bounds, metrics: self.metrics.clone() }.spawn(scope);
+        let budget = self.budget.clone();
+        Listener { protocol, sockets, handshake, bounds, budget, metrics: self.metrics.clone() }.spawn(scope);
         Ok(())
     }
 
@@ -194,9 +220,22 @@ fn adopt(socket: &std::net::TcpListener) -> std::io::Result<TcpListener> {
 /// Opens the socket. An empty address means all interfaces.
 async fn bind(address: &str, port: u16) -> Result<TcpListener, StartError> {
     let host = if address.is_empty() { "0.0.0.0" } else { address };
-    TcpListener::bind((host, port))
-        .await
-        .map_err(|error| StartError::caused_by(format!("listen on {host}:{port}"), error))
+    let failed = |error| StartError::caused_by(format!("listen on {host}:{port}"), error);
+    let mut last_error = std::io::Error::other("the name has no address");
+    for address in lookup_host((host, port)).await.map_err(failed)? {
+        match listen_on(address) {
+            Ok(socket) => return Ok(socket),
+            Err(error) => last_error = error,
+        }
+    }
+    Err(failed(last_error))
+}
+
+fn listen_on(address: SocketAddr) -> std::io::Result<TcpListener> {
+    let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
+    socket.set_reuseaddr(true)?;
+    socket.bind(address)?;
+    socket.listen(BACKLOG)
 }
 
 impl Module for Server {

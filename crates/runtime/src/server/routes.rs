@@ -13,6 +13,9 @@ use futures_util::future::BoxFuture;
 pub struct Routes {
     /// Operational pages. They are served as long as the process runs, also while it stops or is overloaded.
     pub admin: Router,
+    /// The paths in `admin` that links may lead to even if the browser does not tell a link from an image or a script.
+    /// They must return no data, and be safe to call from any site.
+    pub entrances: &'static [&'static str],
     /// All other routes. Requests are refused while the process stops, and bounded in number.
     pub data: Router,
     /// Like `data`, but these routes bound the size of their bodies themselves, with error texts of their own.

@@ -17,7 +17,6 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::version::{TLS12, TLS13};
 use rustls::{RootCertStore, SupportedProtocolVersion};
 use tokio::io::{AsyncRead, AsyncWrite, BufReader};
-use tokio::net::TcpStream;
 
 use crate::settings::TlsVersion;
 
@@ -72,7 +71,7 @@ pub trait Stream: AsyncRead + AsyncWrite + Unpin + Send {}
 impl<S: AsyncRead + AsyncWrite + Unpin + Send> Stream for S {}
 
 /// rustls reads 4 KiB at a time. With room for two records, a large message takes an eighth of the system calls.
-pub(crate) fn buffered(stream: TcpStream) -> BufReader<TcpStream> {
+pub(crate) fn buffered<S: AsyncRead>(stream: S) -> BufReader<S> {
     BufReader::with_capacity(32 << 10, stream)
 }
 
