@@ -5,7 +5,7 @@ use std::sync::Arc;
 use larch_types::{ByteSize, Timestamp};
 use serde::{Deserialize, Serialize};
 
-use crate::grant::Grant;
+use crate::grant::{AccessRole, Grant};
 use crate::key::{CredentialId, sha256_hex};
 
 /// The result of verifying a credential. It has no grants, so it may be cached, forwarded and kept in a cookie.
@@ -61,6 +61,11 @@ pub(crate) struct Principal {
 }
 
 impl Principal {
+    /// Whether it has no other role than `write`, like the public key of a page.
+    pub(crate) fn only_writes(&self) -> bool {
+        self.grants.iter().flat_map(|grant| &grant.text.roles).all(|role| *role == AccessRole::Write)
+    }
+
     /// Changes when the key or password is replaced. Unlike the hash of a password, it may be forwarded.
     pub(crate) fn fingerprint(&self) -> String {
         sha256_hex(self.hash.as_deref().unwrap_or_default())

@@ -353,9 +353,56 @@ fn one_credential_cannot_fill_the_log_or_pad_a_change() {
     check(&call(&larch, &key, "", "POST", &padded, ""), 400, "too long for the audit log");
 
     // Each record has about 100 kB. Enough rounds for a minute that ends meanwhile.
-    let large = format!("{WHOAMI}?query={}", "%01".repeat(16_384));
-    let refused =
-        (0..1000).map(|_| call(&larch, &key, "", "GET", &large, "")).find(|answer| answer.status != 200);
+    let list = |query: &str| call(&larch, &key, "", "GET", &format!("/loki/api/v1/delete?query={query}"), "");
+    let long = "%01".repeat(16_384);
+    let refused = (0..30).map(|number| list(&format!("{number}{long}"))).find(|answer| answer.status != 200);
     check(&refused.expect("a refusal"), 429, "share of the audit log");
+    check(&list("short"), 200, "");
     check(&call(&larch, ADMIN, "", "GET", WHOAMI, ""), 200, "admin");
+}
+
+#[test]
+fn a_key_that_only_writes_adds_little_by_any_route() {
+    let Guarded { larch, folder } = Guarded::start("", "");
+    let key = create_key(&larch, json!({"tenants": ["*"], "roles": ["write"]}));
+    let tenants = Vec::from_iter((0..100).map(|number| format!("{number:0150}"))).join("|");
+    let long = "%01".repeat(16_384);
+    for (method, route) in [
+        ("GET", WHOAMI),
+        ("GET", "/larch/api/v1/tenants"),
+        ("GET", "/larch/api/v1/import"),
+        ("POST", "/larch/api/v1/login"),
+        ("GET", "/elasticsearch"),
+        ("POST", PUSH),
+        ("GET", QUERY_RANGE),
+    ] {
+        for _ in 0..10 {
+            call(&larch, &key, &tenants, method, &format!("{route}?query={long}"), "");
+        }
+    }
+    larch.stop();
+    let bytes = succeed(folder.path(), "audit show").len();
+    assert!(bytes < 20_000, "{bytes} bytes");
+}
+
+#[test]
+fn a_long_query_is_recorded_once_and_parameters_of_sql_are_readable() {
+    let Guarded { larch, folder } = Guarded::start("", "");
+    let key = shop_key(&larch);
+    let long = format!("{SHOP} |= `{}`", "x".repeat(50_000));
+    for _ in 0..40 {
+        check(&post_query(&larch, &key, &long), 200, "");
+    }
+    let sql = "/larch/api/v1/sql?$keyword=a&$author=b&$key=c&$db_password=hunter2&$apiKey=hunter2";
+    call(&larch, &key, "", "GET", sql, "");
+    larch.stop();
+
+    let records = records(folder.path());
+    let parameters = json!({"$keyword": ["a"], "$author": ["b"], "$key": ["c"], "$db_password": ["***"], "$apiKey": ["***"]});
+    assert_eq!(the_record(&records, json!({"route": "/larch/api/v1/sql"}))["parameters"], parameters);
+    let whole = Vec::from_iter(records.iter().filter(|record| record["query"] == long));
+    // A minute may end meanwhile.
+    assert!((1..=3).contains(&whole.len()), "{} copies", whole.len());
+    let hash = whole[0]["query_sha256"].as_str().expect("a hash");
+    assert_eq!(records.iter().filter(|record| record["query_sha256"] == hash).count(), 40);
 }

@@ -5,14 +5,16 @@ use std::sync::Arc;
 use axum::body::Body;
 use bytes::Bytes;
 use http::Method;
-use http::header::CONTENT_TYPE;
+use http::header::{CONTENT_LENGTH, CONTENT_TYPE};
 use http::request::Parts;
 use http_body::Frame;
 use http_body_util::BodyExt;
 use larch_logql::MAX_QUERY_BYTES;
 use parking_lot::Mutex;
 
-use super::record::{Call, Record, decode, prefix};
+use super::record::{
+    Call, MAX_ESCAPE_BYTES, MAX_EXCERPT_BYTES, Record, decode, json_bytes, json_prefix, prefix,
+};
 use crate::routes::Effect;
 
 /// For all parameters but the query. That has room for the longest that can run, so that padding cannot hide it.
@@ -26,6 +28,20 @@ const PARAMETER_OVERHEAD: usize = 8;
 
 /// Larch reads no credential from a parameter, but clients of other systems send them there.
 const SECRET_NAMES: [&str; 7] = ["token", "password", "secret", "key", "auth", "credential", "signature"];
+
+/// Parameters of SQL have any names, such as `$keyword` or `$author`. Only these endings tell of a secret.
+const SECRET_ENDINGS: [&str; 10] = [
+    "password",
+    "passwd",
+    "secret",
+    "token",
+    "credential",
+    "credentials",
+    "apikey",
+    "accesskey",
+    "secretkey",
+    "privatekey",
+];
 
 pub(super) struct Capture {
     url: Parameters,
@@ -78,13 +94,26 @@ impl Capture {
                 CapturedBody::Form(form) => form.clone().describe(record),
                 CapturedBody::Prefix(bytes) if bytes.is_empty() => {}
                 CapturedBody::Prefix(bytes) => {
-                    record.truncated |= bytes.len() > MAX_BODY_BYTES;
-                    record.body = Some(prefix(&String::from_utf8_lossy(bytes), MAX_BODY_BYTES).to_owned());
+                    let text = String::from_utf8_lossy(bytes);
+                    let kept = json_prefix(&text, MAX_BODY_BYTES);
+                    record.truncated |= kept.len() < text.len();
+                    record.body = Some(kept.to_owned());
                 }
             }
         }
         self.url.clone().describe(record);
     }
+}
+
+/// The most that the query of a request can take in its record. The body is not read yet.
+pub(super) fn max_query_bytes(head: &Parts) -> usize {
+    // In a URL, `%01` becomes six bytes, and `"` two.
+    let in_url = 2 * head.uri.query().map_or(0, str::len);
+    if !has_form(head) {
+        return in_url;
+    }
+    let announced = head.headers.get(CONTENT_LENGTH).and_then(|length| length.to_str().ok()?.parse().ok());
+    in_url.max(MAX_ESCAPE_BYTES * announced.unwrap_or(MAX_QUERY_BYTES).min(MAX_QUERY_BYTES))
 }
 
 /// Adds the first parameters in the URL. The body of a denied request is never read.
@@ -105,6 +134,15 @@ fn has_form(head: &Parts) -> bool {
         head.headers.get(CONTENT_TYPE).map(|header| String::from_utf8_lossy(header.as_bytes()));
     let media_type = content_type.as_deref().and_then(|text| text.split(';').next()).unwrap_or_default();
     head.method != Method::GET && media_type.trim().eq_ignore_ascii_case("application/x-www-form-urlencoded")
+}
+
+fn is_secret(name: &str) -> bool {
+    let name = name.to_ascii_lowercase();
+    if name.starts_with('$') {
+        let letters = name.replace(|character: char| !character.is_ascii_alphabetic(), "");
+        return SECRET_ENDINGS.iter().any(|ending| letters.ends_with(ending));
+    }
+    SECRET_NAMES.iter().any(|secret| name.contains(secret))
 }
 
 impl CapturedBody {
@@ -140,19 +178,18 @@ impl Parameters {
             self.query = Some(prefix(&value, MAX_QUERY_BYTES).to_owned());
             return;
         }
-        let Some(room) = MAX_OTHER_BYTES.checked_sub(self.other_bytes + name.len() + PARAMETER_OVERHEAD)
-        else {
+        let name_bytes = json_bytes(&name) + PARAMETER_OVERHEAD;
+        let Some(room) = MAX_OTHER_BYTES.checked_sub(self.other_bytes + name_bytes) else {
             self.is_truncated = true;
             return;
         };
-        let lower = name.to_ascii_lowercase();
-        if SECRET_NAMES.iter().any(|secret| lower.contains(secret)) {
+        if is_secret(&name) {
             value = "***".to_owned();
         }
         // Half of the room stays for later parameters.
-        let kept = prefix(&value, room / 2);
+        let kept = json_prefix(&value, room / 2);
         self.is_truncated |= kept.len() < value.len();
-        self.other_bytes += name.len() + kept.len() + PARAMETER_OVERHEAD;
+        self.other_bytes += name_bytes + json_bytes(kept);
         self.others.push((name, kept.to_owned()));
     }
 
@@ -160,7 +197,11 @@ impl Parameters {
         self.end_parameter();
         record.truncated |= self.is_truncated;
         match self.query {
-            Some(query) if record.query.is_some() => self.others.insert(0, ("query".to_owned(), query)),
+            Some(query) if record.query.is_some() => {
+                let kept = json_prefix(&query, MAX_EXCERPT_BYTES);
+                record.truncated |= kept.len() < query.len();
+                self.others.insert(0, ("query".to_owned(), kept.to_owned()));
+            }
             Some(query) => record.query = Some(query),
             None => {}
         }
@@ -208,7 +249,7 @@ mod tests {
 
     #[test]
     fn padding_does_not_hide_the_query() {
-        for padding in ["a=b&".repeat(50_000), format!("a={}&", "b".repeat(200_000))] {
+        for padding in ["a=b&".repeat(50_000), format!("a={}&", "%01".repeat(200_000))] {
             let record = describe(&format!("{padding}query=up"), 1000);
             assert_eq!((record.query.as_deref(), record.truncated), (Some("up"), true));
             assert!(record.to_json().len() < 2 * MAX_OTHER_BYTES);

@@ -1,6 +1,5 @@
 //! The bounded queue of records, and the task that writes them to the disk in batches.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -12,7 +11,8 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 use tracing::error;
 
-use super::record::{Caller, Record};
+use super::allowance::Allowances;
+use super::record::Record;
 use super::spool::Spool;
 use super::tenant::TenantFeed;
 
@@ -23,10 +23,6 @@ const CHAIN_BYTES: u64 = 256;
 /// A healthy disk syncs within a second.
 const SYNC_TIMEOUT: Duration = Duration::from_secs(10);
 const LOG_EVERY: Duration = Duration::from_mins(1);
-
-/// Bytes of records that one credential may cause in a minute: some 400 usual queries a second. Without a bound, one caller
-/// could fill the disk and then act without a record.
-const ALLOWANCE: u64 = 16 << 20;
 
 const WRITTEN: Spec<0> = Spec {
     name: "larch_audit_records_total",
@@ -69,8 +65,7 @@ pub(super) struct Journal {
     max_disk_bytes: u64,
     feed: Option<Arc<TenantFeed>>,
     queue: Mutex<Queue>,
-    /// Bytes in this minute, by credential.
-    spent: Mutex<BTreeMap<String, u64>>,
+    pub(super) allowances: Allowances,
     has_work: Notify,
     /// Wakes the upload after the record of a change.
     pub(super) has_change: Notify,
@@ -145,7 +140,7 @@ impl Journal {
             max_disk_bytes: max_disk.as_u64(),
             feed,
             queue: Mutex::default(),
-            spent: Mutex::default(),
+            allowances: Allowances::default(),
             has_work: Notify::new(),
             has_change: Notify::new(),
             unreported: AtomicU64::new(0),
@@ -204,22 +199,9 @@ impl Journal {
         self.has_work.notify_one();
     }
 
-    pub(super) fn has_allowance(&self, caller: &Caller) -> bool {
-        caller
-            .credential_id
-            .as_ref()
-            .is_none_or(|id| self.spent.lock().get(id).is_none_or(|spent| *spent < ALLOWANCE))
-    }
-
-    pub(super) fn renew_allowances(&self) {
-        self.spent.lock().clear();
-    }
-
     fn entry(&self, record: &Record, rank: Rank, synced: Option<oneshot::Sender<Result<(), Loss>>>) -> Entry {
         let entry = Entry { json: record.to_json(), rank, synced };
-        if let Some(id) = &record.caller.credential_id {
-            *self.spent.lock().entry(id.clone()).or_default() += entry.bytes();
-        }
+        self.allowances.charge_record(&record.caller, entry.bytes() as usize);
         entry
     }
 

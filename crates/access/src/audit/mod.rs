@@ -9,12 +9,13 @@
 //! |---|---|
 //! | change, operation | `begin`, synced before the call runs, and `end` |
 //! | read | `request`, queued; a full queue drops and counts it |
-//! | push, scrape of `/metrics` | part of a `summary` |
+//! | push, scrape of `/metrics`, call that needs no role | part of a `summary` |
 //! | denial | `request` for the first of its kind in a minute, and a `summary` for the others |
 //!
 //! No call waits for the object store.
 
 mod address;
+mod allowance;
 mod capture;
 mod chain;
 mod directory;
@@ -59,6 +60,7 @@ use self::upload::Uploader;
 pub use self::verify::{AuditFinding, AuditReport, AuditVerifier, OpenChain, read_audit_day};
 use crate::file::CurrentFile;
 use crate::grant::AccessRole;
+use crate::principal::Principal;
 use crate::routes::{Effect, Need, requirement};
 
 const SUMMARY_EVERY: Duration = Duration::from_mins(1);
@@ -193,7 +195,7 @@ impl Audit {
     pub(crate) async fn record(&self, call: &Call<'_>, request: Request, next: Next) -> Response {
         let (head, body) = request.into_parts();
         let caller = Caller::new(call, &head, self.client_address(&head));
-        if call.effect == Effect::Push || call.route == "/metrics" {
+        if is_summarised(call, &head) {
             let (pending, body) = PendingSummary::new(&self.summaries, caller, body);
             let response = next.run(Request::from_parts(head, body)).await;
             pending.finish(&response);
@@ -202,10 +204,12 @@ impl Audit {
 
         let Some(Running { journal, .. }) = self.running.get() else { return refusal() };
         let rank = rank_of(call, &head);
-        if rank != Rank::Admin && !journal.has_allowance(&caller) {
-            let text = "this credential has used up its share of the audit log; try again in a minute";
-            return self.refuse(call, &head, &Denial::new(ErrorKind::TooMany, text));
-        }
+        let allowed = if rank == Rank::Admin { Ok(()) } else { journal.allowances.check(&caller) };
+        let reserve = |()| journal.allowances.reserve(&caller, capture::max_query_bytes(&head));
+        let reservation = match allowed.and_then(reserve) {
+            Ok(reservation) => reservation,
+            Err(denial) => return self.refuse(call, &head, &denial),
+        };
         let mut record = Record::of_request(&caller, &head, self.host.env.clock.now());
         let (capture, body) = Capture::tee(call, &head, body);
         if rank != Rank::Read {
@@ -217,6 +221,7 @@ impl Audit {
                 return self.refuse(call, &head, &Denial::new(ErrorKind::Invalid, text));
             }
             record.event = "end";
+            journal.allowances.charge_query(&mut begin);
             if let Err(reason) = journal.add_synced(&begin, rank).await {
                 // `begin` may still reach the disk, and must not look like a call that ran.
                 begin.event = "end";
@@ -225,7 +230,7 @@ impl Audit {
                 return refusal();
             }
         }
-        let pending = PendingRecord::new(journal, record, rank, capture);
+        let pending = PendingRecord::new(journal, record, rank, capture, reservation);
         pending.finish(next.run(Request::from_parts(head, body)).await)
     }
 
@@ -248,10 +253,24 @@ impl Audit {
 
     fn write_summaries(&self) {
         let Some(Running { journal, .. }) = self.running.get() else { return };
-        journal.renew_allowances();
+        journal.allowances.renew();
         for record in self.summaries.take(self.host.env.clock.now()) {
             journal.add(&record, Rank::Read);
         }
+    }
+}
+
+/// Pushes and scrapes are too many for a record each. And the key of a page is public, so no route that it may call gives
+/// its caller a say in the size of the log.
+fn is_summarised(call: &Call<'_>, head: &Parts) -> bool {
+    match requirement(call.route, &head.method).map(|required| required.need) {
+        Some(Need::Tenant(AccessRole::Write) | Need::WholeTenant(AccessRole::Write)) => true,
+        // The record of a login has its id.
+        Some(Need::Credential) if call.route == "/larch/api/v1/login" => {
+            call.principal.is_some_and(Principal::only_writes)
+        }
+        Some(Need::Credential) => true,
+        _ => call.route == "/metrics",
     }
 }
 

@@ -12,6 +12,7 @@ use http_body::{Frame, SizeHint};
 use http_body_util::BodyExt;
 use larch_types::ErrorKind;
 
+use super::allowance::Reservation;
 use super::capture::Capture;
 use super::journal::{Journal, Rank};
 use super::record::{Caller, Note, Record};
@@ -26,6 +27,7 @@ pub(super) struct PendingRecord {
     record: Record,
     rank: Rank,
     capture: Capture,
+    _reservation: Option<Reservation>,
 }
 
 /// A request that is counted in a summary.
@@ -41,9 +43,15 @@ struct CountedBody {
 }
 
 impl PendingRecord {
-    pub(super) fn new(journal: &Arc<Journal>, mut record: Record, rank: Rank, capture: Capture) -> Self {
+    pub(super) fn new(
+        journal: &Arc<Journal>,
+        mut record: Record,
+        rank: Rank,
+        capture: Capture,
+        reservation: Option<Reservation>,
+    ) -> Self {
         record.caller.status = Some(CANCELLED);
-        Self { journal: Arc::clone(journal), record, rank, capture }
+        Self { journal: Arc::clone(journal), record, rank, capture, _reservation: reservation }
     }
 
     /// A tail is recorded when it opens, because the response that switches to a WebSocket has no body.
@@ -61,6 +69,7 @@ impl PendingRecord {
 impl Drop for PendingRecord {
     fn drop(&mut self) {
         self.capture.describe(&mut self.record);
+        self.journal.allowances.charge_query(&mut self.record);
         self.journal.add(&self.record, self.rank);
     }
 }
@@ -69,6 +78,8 @@ impl<'a> PendingSummary<'a> {
     /// Returns the body for the handler.
     pub(super) fn new(summaries: &'a Summaries, mut caller: Caller, body: Body) -> (Self, Body) {
         caller.status = Some(CANCELLED);
+        // These calls work on one tenant, whatever their header names.
+        caller.tenants.truncate(1);
         let received = Arc::new(AtomicU64::new(0));
         let shared = Arc::clone(&received);
         let count = move |frame: &Frame<Bytes>| {

@@ -15,6 +15,10 @@ use crate::routes::Effect;
 
 /// Bounds texts that callers choose: paths, names and tenant headers.
 const MAX_TEXT_BYTES: usize = 256;
+/// For a query that does not run, or that another record has whole.
+pub(super) const MAX_EXCERPT_BYTES: usize = 1 << 10;
+/// A control character becomes `\u0001`.
+pub(super) const MAX_ESCAPE_BYTES: usize = 6;
 /// Tenants that a record names. A key for all tenants can query any number at once.
 const MAX_TENANTS: usize = 100;
 
@@ -71,11 +75,14 @@ pub(super) struct Record {
     pub(super) path: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) query: Option<String>,
+    /// Only for a long query. It leads from a shortened repetition to the record with the whole text.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) query_sha256: Option<String>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) parameters: BTreeMap<String, Vec<String>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) body: Option<String>,
-    /// Whether the record lacks a part of the tenants, the parameters or the body.
+    /// Whether the record lacks a part of the tenants, the query, the parameters or the body.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(super) truncated: bool,
     /// The calls of a summary, or the records that were dropped.
@@ -111,7 +118,7 @@ impl Caller {
 
     /// The tenants of a denial are what the header claims.
     pub(super) fn deny(&mut self, head: &Parts, denial: &Denial) {
-        if let Some(header) = head.headers.get(ORG_ID).filter(|_| self.tenants.is_empty()) {
+        if let Some(header) = head.headers.get(ORG_ID) {
             let header = shortened(&String::from_utf8_lossy(header.as_bytes()));
             self.tenants = header.splitn(MAX_TENANTS, '|').map(str::to_owned).collect();
         }
@@ -174,8 +181,33 @@ pub(super) fn prefix(text: &str, max: usize) -> &str {
     &text[..end.unwrap_or(0)]
 }
 
+/// The size of a text in JSON, at most.
+pub(super) fn json_bytes(text: &str) -> usize {
+    text.chars().map(json_bytes_of).sum()
+}
+
+/// The start of the text that takes at most `max` bytes in JSON.
+pub(super) fn json_prefix(text: &str, max: usize) -> &str {
+    let mut bytes = 0;
+    for (index, character) in text.char_indices() {
+        bytes += json_bytes_of(character);
+        if bytes > max {
+            return &text[..index];
+        }
+    }
+    text
+}
+
+fn json_bytes_of(character: char) -> usize {
+    match character {
+        '"' | '\\' | '\n' | '\r' | '\t' => 2,
+        '\0'..' ' => MAX_ESCAPE_BYTES,
+        _ => character.len_utf8(),
+    }
+}
+
 fn shortened(text: &str) -> String {
-    let kept = prefix(text, MAX_TEXT_BYTES);
+    let kept = json_prefix(text, MAX_TEXT_BYTES);
     if kept.len() < text.len() { format!("{kept}…") } else { kept.to_owned() }
 }
 
@@ -233,5 +265,6 @@ mod tests {
     fn decoding_accepts_anything() {
         assert_eq!(decode(b"%7Ba%3d+%zz%ff%4", b' '), "{a= %zz\u{fffd}%4");
         assert_eq!(prefix("aä", 2), "a");
+        assert_eq!(json_prefix("a\"\u{1}\u{1}", 14), "a\"\u{1}");
     }
 }

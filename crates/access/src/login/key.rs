@@ -14,7 +14,6 @@ use parking_lot::Mutex;
 use super::cookie::{Cookie, LOGIN_COOKIE, LOGIN_SECONDS, with_cookies};
 use crate::audit::Note;
 use crate::file::CurrentFile;
-use crate::grant::AccessRole;
 use crate::key::CredentialId;
 use crate::principal::{Identity, KeyLogin, Principal};
 
@@ -54,7 +53,7 @@ impl KeyLogins {
             return Err(invalid("a login needs a key or a password in the header Authorization"));
         }
         // The key of a page is public, and each login costs requests to the store.
-        if caller.grants.iter().flat_map(|grant| &grant.text.roles).all(|role| *role == AccessRole::Write) {
+        if caller.only_writes() {
             return Err(Denial::forbidden("this credential can only write; log in with one that can read"));
         }
         self.admit(caller.identity.id())?;
