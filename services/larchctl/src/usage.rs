@@ -12,7 +12,7 @@ use crate::connect::ConnectArgs;
 use crate::failure::Failure;
 use crate::process::{block_on, now};
 use crate::read::sizes::ALL_SERVICES;
-use crate::terminal::{Cell, Format, Out, OutputArgs, Table, check_complete, note};
+use crate::terminal::{Cell, Format, Out, OutputArgs, Table, check_complete, escape, note};
 use crate::times::Range;
 
 /// Show the bytes that were pushed, dropped, stored and scanned
@@ -225,12 +225,14 @@ impl UsageArgs {
         Ok(table)
     }
 
-    /// Tenants choose names, and an operator's spreadsheet would run one that looks like a formula.
+    /// Tenants choose names. One must not control an operator's terminal, start a new row or column, or run as a formula in
+    /// a spreadsheet.
     fn name_cell(&self, name: &str) -> Cell {
         match self.output.format {
-            Format::Csv if name.starts_with(['=', '+', '-', '@', '\t', '\r']) => {
-                Cell::text(format!("'{name}"))
+            Format::Csv if name.starts_with(['=', '+', '-', '@']) => {
+                Cell::text(format!("'{}", escape_cell(name)))
             }
+            Format::Csv | Format::Raw => Cell::text(escape_cell(name)),
             Format::Text if name.is_empty() => Cell::text("-"),
             _ => Cell::text(name),
         }
@@ -239,6 +241,10 @@ impl UsageArgs {
     fn print(&self, table: &Table) -> Result<(), Failure> {
         table.write(&mut Out::new(self.output.color), self.output.format)
     }
+}
+
+fn escape_cell(text: &str) -> String {
+    escape(text).replace('\n', "\\n").replace('\t', "\\t")
 }
 
 fn parse_day(text: &str) -> Result<Date, String> {

@@ -112,6 +112,7 @@ fn larchctl_shows_usage_that_was_restored() {
     for (service, line) in [("=cmd", "12345"), ("web", "debug!")].repeat(40) {
         check(&push_line(&larch, "", "shop", json!({"service_name": service}), line), 204, "");
     }
+    check(&push_line(&larch, "", "zoo", json!({"service_name": "a\u{1b}[2J\r\n\t=b"}), "1"), 204, "");
     let row = json!([now().nanos().to_string(), "again", {"id": "7"}]);
     let larger = json!([now().nanos().to_string(), "new", {"id": "1234567"}]);
     for rows in [json!([row]), json!([row]), json!([row, larger])] {
@@ -133,6 +134,7 @@ fn larchctl_shows_usage_that_was_restored() {
             "--all-tenants --by service,tenant -o csv",
             "\nshop,'=cmd,200,0,200,0,0,40,0\nshop,web,240,240,0,0,40,0,0\nshop,worker,36,16,20,0,2,2,0\n",
         ),
+        ("--tenant zoo --by service -o csv", "\na\\u001b[2J\\u000d\\n\\t=b,1,"),
         ("--tenant shop --by service", "\ntotal "),
         (
             "--tenant shop --by service --dropped -o raw",
