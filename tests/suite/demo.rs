@@ -1,11 +1,13 @@
 //! `larch -demo`.
 
+use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::Command;
 
-use larch_testkit::http::with_query;
+use larch_testkit::http::{Client, with_query};
 use larch_testkit::process::ServerProcess;
 use larch_tests::{binary, now};
+use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
 /// The demo takes `folder` for the system's temporary directory.
@@ -23,7 +25,9 @@ fn count_files(folder: &Path) -> usize {
 #[test]
 fn the_demo_has_an_incident_goes_on_and_leaves_nothing() {
     let folder = tempfile::tempdir().expect("a folder");
-    let larch = ServerProcess::start(demo(folder.path()));
+    let mut command = demo(folder.path());
+    command.arg("-log.level=info");
+    let larch = ServerProcess::start(command);
     larch.get_until("/ready", |answer| answer.status == 200);
     let ready = now().nanos().to_string();
     let count = |logql: &str| {
@@ -49,6 +53,25 @@ fn the_demo_has_an_incident_goes_on_and_leaves_nothing() {
     let (status, log) = larch.stop();
     assert!(status.success() && !log.concat().contains("level=error"), "{log:#?}");
     assert_eq!(count_files(folder.path()), 0);
+}
+
+#[test]
+fn nothing_follows_the_invitation() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let (terminal, output) = std::io::pipe().expect("a pipe");
+    let errors = output.try_clone().expect("a second end");
+    let mut larch = demo(folder.path()).stdout(output).stderr(errors).spawn().expect("larch starts");
+    let mut lines = BufReader::new(terminal).lines().map_while(Result::ok);
+    let invitation = lines.find(|line| line.starts_with("Open http://localhost:")).expect("an invitation");
+    let port = invitation.split([':', '/']).find_map(|part| part.parse::<u16>().ok()).expect("a port");
+    let query = with_query("/loki/api/v1/query_range", [("query", r#"{env="prod"}"#)]);
+    let answer = Client::new(([127, 0, 0, 1], port).into()).get(&query, &[]);
+    kill_process(Pid::from_child(&larch), Signal::INT).expect("send a signal");
+    // A busy machine may cause warnings.
+    let later: Vec<String> = lines.filter(|line| line.contains("level=info")).collect();
+    assert!(larch.wait().expect("it ends").success());
+    assert_eq!(answer.expect("an answer").status, 200);
+    assert!(later.is_empty(), "{later:#?}");
 }
 
 #[test]

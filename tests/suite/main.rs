@@ -18,6 +18,7 @@ mod explain;
 mod first_minutes;
 mod garbage;
 mod grpc_push;
+mod inputs;
 mod larchctl;
 mod losses;
 mod metrics;

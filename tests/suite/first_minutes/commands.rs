@@ -2,6 +2,7 @@
 //!
 //! Commands within a sentence run too if they name a configuration or an address, and so are complete.
 
+use std::os::unix::fs::PermissionsExt;
 use std::process::{Command, Stdio};
 
 use regex::Regex;
@@ -13,11 +14,12 @@ const OTHER_PROGRAMS: [&str; 9] =
     ["cargo", "sudo", "docker", "helm", "upgrade", "kubectl", "terraform", "tar", "larch-agent"];
 
 /// Commands that do not run, by a part of their text.
-const EXCUSED: [(&str, &str); 12] = [
+const EXCUSED: [(&str, &str); 13] = [
     ("-access.file", "needs access control; its tests run it"),
     ("larchctl access", "the same"),
     ("larchctl audit", "the same"),
     ("larchctl key", "the same"),
+    ("LARCH_TOKEN_FILE=", "the same"),
     ("larchctl whoami", "the same"),
     ("larchctl bucket", "needs a bucket; the tests of services/bucket run it"),
     ("[--addr URL]", "shows an optional flag"),
@@ -138,7 +140,8 @@ fn documented_commands_work() {
     for command in commands {
         let is_foreign = command.split([' ', '\'']).any(|word| OTHER_PROGRAMS.contains(&word));
         let is_excused = EXCUSED.iter().any(|(part, _)| command.contains(part));
-        if is_foreign || is_excused || (command.contains("curl ") && !has_curl) {
+        // `readme_commands_work` runs the server without arguments.
+        if is_foreign || is_excused || command == "larch" || (command.contains("curl ") && !has_curl) {
             continue;
         }
         let mut script = address.replace_all(&command, larch.address().to_string()).into_owned();
@@ -156,6 +159,46 @@ fn documented_commands_work() {
         }
     }
     assert!(problems.is_empty(), "correct or excuse these commands:\n\n{}", problems.join("\n\n"));
+}
+
+#[test]
+fn the_readme_lets_others_in() {
+    let section =
+        README.split("\n## ").find(|section| section.starts_with("Let others in")).expect("a section");
+    let folder = tempfile::tempdir().expect("a folder");
+    let folder = folder.path();
+    let serve = |command: &str| {
+        start(shell(
+            folder,
+            &format!("exec {command} -server.http-listen-port=0 -ingester.wal.disk-full-threshold=0"),
+        ))
+    };
+    let mut larch = serve("larch");
+    let stream =
+        json!({"stream": {"app": "shop"}, "values": [[now().nanos().to_string(), "order 17 accepted"]]});
+    assert_eq!(push_json(&mut larch.client(), None, &[stream]).expect("an answer").status, 204);
+
+    let mut last_output = String::new();
+    for command in commands_of(section) {
+        if command.starts_with("larch ") {
+            larch.stop();
+            // A test must not open a port to the network. This address is not the default either.
+            larch = serve(&command.replace("0.0.0.0", "127.0.0.2"));
+            continue;
+        }
+        let address = larch.address().to_string();
+        let script = format!("umask 022\n{}", command.replace("HOST:3100", &address));
+        let output = shell(folder, &script).env("LARCH_ADDR", address).output().expect("bash starts");
+        assert!(output.status.success(), "{command}: {output:?}");
+        last_output = String::from_utf8_lossy(&output.stdout).into_owned();
+    }
+    for key in ["admin.key", "ann.key"] {
+        assert_eq!(folder.join(key).metadata().expect(key).permissions().mode() & 0o777, 0o600, "{key}");
+    }
+    assert_eq!(larch.address().ip().to_string(), "127.0.0.2", "other machines cannot reach it");
+    assert!(last_output.contains("order 17 accepted"), "{last_output}");
+    assert!(README.contains("cargo install --locked --path services/larch "));
+    larch.stop();
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Does what a newcomer does: runs the commands of the documentation, and relies on settings.
 
 mod commands;
+mod containers;
 mod settings;
 
 use std::path::{Path, PathBuf};

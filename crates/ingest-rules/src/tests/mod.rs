@@ -1,5 +1,6 @@
 //! Tests of rules, through the public interface.
 
+mod families;
 mod spellings;
 
 use std::collections::HashSet;
@@ -383,6 +384,24 @@ fn built_in_searches_take_linear_time() {
         parts.into_iter().chain(["('pin', '", "\"pin\",value:", "password '", "://a:b/", "pin=%22%5C"]);
     let parts =
         parts.chain(["[\"pin\",\"", "curl -u a", "curl -u a:[", "curl -u 'a:", "{value:'", "curl ' -u "]);
+    let parts = parts.chain([
+        "a:b@tcp(",
+        "a@tcp(",
+        "mysql -",
+        "sshpass -p",
+        "identified by ",
+        "set password for ",
+        "sig=",
+    ]);
+    let parts = parts.chain([
+        "A_TOKEN_",
+        "A_KEY_B=[",
+        "xoxb-",
+        "SG.",
+        "hooks.slack.com/",
+        "4111111111111111,",
+        ":thin:",
+    ]);
     for part in parts.chain(["{\"b\":", "BEGIN PRIVATE KEY-", "code ", "\"", " :", "pin=a,"]) {
         verdict(&rules, 1, &part.repeat((256 << 10) / part.len()), &[]).unwrap();
     }
@@ -425,7 +444,14 @@ fn invalid_rules_name_their_key_and_the_cure() {
     assert!(!format!("{:?}{:?}", built_in(), limits(json!([rule])).published(&[])).contains(KEY));
 }
 
-const PARTS: [&str; 51] = [
+const PARTS: [&str; 58] = [
+    "@tcp(",
+    "IDENTIFIED BY ",
+    "mysql -p",
+    "A_SECRET_B",
+    "hooks.slack.com/0123456789abcdef",
+    "sig=0123456789abcdef",
+    ":thin:a/",
     "[\"pin\",",
     "curl -u a:",
     "value",
