@@ -9,6 +9,9 @@ use crate::unescape::Unescaped;
 /// Their masks take 2 MB. A line of the default maximum size has room for 32,000 addresses.
 const MAX_VALUES: usize = 100_000;
 
+/// The random part of a key of AWS. No service has shorter ones.
+pub(super) const MIN_SECRET_BYTES: usize = 16;
+
 /// A value to hide.
 #[derive(Debug, Clone)]
 pub(crate) struct Found {
@@ -27,6 +30,21 @@ pub(crate) enum Shape {
     Bare { quote: Option<usize> },
     /// It may be anywhere, and may cross the ends of strings.
     Loose,
+}
+
+/// A part of a text that a search has read. The search goes on behind it.
+pub(super) struct Candidate {
+    pub(super) range: Range<usize>,
+    pub(super) is_secret: bool,
+}
+
+impl Candidate {
+    pub(super) const NONE: Self = Self { range: 0..0, is_secret: false };
+
+    /// It is a secret if it is long enough for one.
+    pub(super) fn long(range: Range<usize>) -> Self {
+        Self { is_secret: range.len() >= MIN_SECRET_BYTES, range }
+    }
 }
 
 /// Collects the values of one text.
@@ -50,6 +68,15 @@ impl<'f, 't> Findings<'f, 't> {
         if !range.is_empty() && self.values.len() <= MAX_VALUES && !is_mask(&self.text.bytes[range.clone()]) {
             self.values.push(Found { range, rule, shape });
         }
+    }
+
+    /// Returns the end of the candidate.
+    pub(super) fn add_candidate(&mut self, candidate: Candidate, rule: usize, shape: Shape) -> usize {
+        let end = candidate.range.end;
+        if candidate.is_secret {
+            self.add(candidate.range, rule, shape);
+        }
+        end
     }
 
     pub(crate) fn finish(self) -> Result<Vec<Found>, RuleError> {

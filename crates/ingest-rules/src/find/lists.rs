@@ -120,6 +120,11 @@ fn user_option_at(text: &Unescaped<'_>, at: usize) -> Option<Assignment> {
     if let Some(from) = joined.map(|option| at + option.len()) {
         return Some(Assignment { name: at..from - 1, quote: None, separator: from - 1, from });
     }
+    // `-uann:password`.
+    let has_user = text.before(at) == b' ' && text.byte(at + 1) == b'u' && is_name_byte(text.byte(at + 2));
+    if has_user && text.byte(text.run_end(at, |byte| is_name_byte(byte) || byte == b'@')) == b':' {
+        return Some(Assignment { name: at..at + 2, quote: None, separator: at + 1, from: at + 2 });
+    }
     flag_at(text, at).filter(|flag| match &text.bytes[flag.name.clone()] {
         [b'-', others @ .., b'u' | b'U'] => others.iter().all(u8::is_ascii_alphanumeric),
         option => option == b"--user" || option == b"--proxy-user",

@@ -11,7 +11,11 @@ mod markers;
 mod names;
 mod neighbours;
 mod parents;
+mod statements;
+mod tokens;
+mod urls;
 mod values;
+mod words;
 
 use larch_limits::{BuiltInPattern, IngestAction, IngestRule};
 use larch_logql::{LineFilter, LineOp, LineOperand, compile_for_template, line_search};
@@ -129,6 +133,9 @@ impl Finder {
         }
         if let Some(rule) = passwords {
             lists::find_curl_passwords(findings, rule);
+        }
+        if let Some(rule) = tokens {
+            tokens::find_tokens(findings, rule);
         }
         self.markers.find(findings, tokens, passwords);
     }

@@ -1,7 +1,7 @@
 //! Finds values by their names: `"password":"…"`, `api_key=…`, `'Authorization': '…'`, `--token …`.
 //!
 //! Names are compared without case and punctuation, so `user_id` is also `userId`. A built-in name is the end
-//! of a name: `token` finds `access_token`, but not `token_lifetime`.
+//! of a name: `token` finds `access_token`, but not `token_lifetime`. The module `words` judges names such as `TOKEN_CI`.
 
 use std::ops::Range;
 use std::sync::LazyLock;
@@ -15,19 +15,20 @@ use super::lists::{flag_at, pair_at};
 use super::neighbours::meanings;
 use super::parents::Parents;
 use super::values::{Assignment, OpenQuotes, is_name_byte, is_quote, read_value};
+use super::words::{self, DESCRIBING_WORDS};
 use crate::rule_set::RuleSet;
 use crate::unescape::Unescaped;
 
 const PASSWORD_NAMES: &str = "password passwords password1 password2 passwordhash passwordconfirm passwordconfirmation \
-    passwd pwd pass passphrase passcode dbpass smtppass userpass pin otp totp otpcode totpcode mfacode 2facode onetimecode \
+    passwd pwd pw pass passphrase passcode dbpass smtppass userpass pin otp totp otpcode totpcode mfacode 2facode onetimecode \
     verificationcode resetcode recoverycode backupcode";
 const TOKEN_NAMES: &str = "token secret secrets apikey accesskey secretkey privatekey signingkey encryptionkey accountkey \
-    apikeys masterkey secretkeybase authorization credential credentials jwt cookie cookies jsessionid phpsessid amzsignature";
+    apikeys masterkey secretkeybase authorization credential credentials jwt cookie cookies jsessionid phpsessid amzsignature \
+    appkey authkey jwtkey licensekey sharedkey subscriptionkey";
 const CARD_NAMES: &str = "cardnumber cvv cvc";
 
-/// After a built-in name, these words describe a secret and are no part of it: `password_changed_at`.
-const DESCRIBING_WORDS: &str = "age at changed count created enabled expiration expired expires expiry in length \
-    lifetime ms policy rate required seconds ttl type updated valid";
+/// Before a built-in name, these show that it is no secret. Windows logs `PublicKeyToken` and `ElevatedToken` all the time.
+const HARMLESS_STARTS: [&[u8]; 2] = [b"PublicKey", b"Elevated"];
 
 /// Queries depend on these names, so a field such as `name` or `id` does not hide them.
 const OWN_NAMES: [&[u8]; 4] = [b"service_name", b"detected_level", b"trace_id", b"span_id"];
@@ -44,6 +45,9 @@ pub(crate) struct Names {
     /// Fields with letters beyond ASCII, as the name of a label spells them: `contrase_a`.
     normalized: Vec<(String, RuleSet)>,
     rules: RuleSet,
+    /// The rules with these patterns.
+    passwords: RuleSet,
+    tokens: RuleSet,
     /// A bit for the last two letters of each name. It rules out most names of a line at once.
     endings: [u32; 32],
     /// The same for the two letters before the last, which tell `flowId` from `jsessionid`.
@@ -70,8 +74,14 @@ enum Overlap {
 impl Names {
     pub(super) fn add_pattern(&mut self, pattern: BuiltInPattern, rule: usize) {
         let names = match pattern {
-            BuiltInPattern::Password => PASSWORD_NAMES,
-            BuiltInPattern::Token => TOKEN_NAMES,
+            BuiltInPattern::Password => {
+                self.passwords |= RuleSet::of(rule);
+                PASSWORD_NAMES
+            }
+            BuiltInPattern::Token => {
+                self.tokens |= RuleSet::of(rule);
+                TOKEN_NAMES
+            }
             BuiltInPattern::Card => CARD_NAMES,
             BuiltInPattern::Email | BuiltInPattern::Ip => "",
         };
@@ -120,7 +130,9 @@ impl Names {
         let ends_part = |end: &usize| {
             path.get(*end).is_none_or(|byte| is_separator(*byte)) && !is_separator(path[end - 1])
         };
-        let mut naming = RuleSet::default();
+        // The loop below finds the secret words of all other names.
+        let has_capital = path.iter().any(u8::is_ascii_uppercase);
+        let mut naming = if has_capital { self.rules_for_words(path) } else { RuleSet::default() };
         for (_, wanting) in self.normalized.iter().filter(|(name, _)| has_parts(path, name.as_bytes())) {
             naming |= *wanting;
         }
@@ -157,6 +169,17 @@ impl Names {
         naming & rules
     }
 
+    fn rules_for_words(&self, written: &[u8]) -> RuleSet {
+        if (self.passwords | self.tokens).is_empty() {
+            return RuleSet::default();
+        }
+        match words::pattern_of(written) {
+            Some(BuiltInPattern::Password) => self.passwords,
+            Some(_) => self.tokens,
+            None => RuleSet::default(),
+        }
+    }
+
     /// Whether a member at the top of a JSON object, or a part of it, may have a wanted name.
     pub(super) fn may_name_member(&self, name: &str, value: &str) -> bool {
         let written = name.as_bytes();
@@ -167,6 +190,7 @@ impl Names {
         let is_opaque = value.starts_with(['{', '[']) || name.contains('\\');
         (is_opaque && !self.rules.is_empty())
             || (self.may_end_with_name(written) && self.ending_like(written).iter().any(is_named))
+            || !self.rules_for_words(written).is_empty()
     }
 
     /// Finds the values in a text. `choose` picks one of the rules that name a value.
@@ -180,28 +204,47 @@ impl Names {
             return;
         }
         let text = findings.text;
-        let assigned = memchr2_iter(b':', b'=', &text.bytes).filter_map(|at| self.assignment_at(text, at));
-        self.read_values(findings, assigned, |naming| choose(naming & rules));
+        let choose = |naming: RuleSet| choose(naming & rules);
+        let by_words = |assignment: &Assignment| self.rules_for_words(&text.bytes[assignment.name.clone()]);
+        // Most names are ruled out by their last letters. The few with a secret word get a pass of their own.
+        let separators = memchr2_iter(b':', b'=', &text.bytes).filter(|at| self.may_be_named(text, *at));
+        let assigned = separators.filter_map(|at| assignment_at(text, at));
+        self.read_values(findings, assigned, |_| RuleSet::default(), choose);
+        if !(rules & (self.passwords | self.tokens)).is_empty() {
+            let separators = words::candidate_ends(text).filter_map(|end| separator_after(text, end));
+            let assigned = separators.filter_map(|at| assignment_at(text, at));
+            self.read_values(
+                findings,
+                assigned.filter(|found| !by_words(found).is_empty()),
+                by_words,
+                choose,
+            );
+        }
         let flags = DASHES.find_iter(&text.bytes).filter_map(|at| flag_at(text, at));
-        self.read_values(findings, flags, |naming| choose(naming & rules));
+        self.read_values(findings, flags, by_words, choose);
         let pairs = memchr2_iter(b'(', b'[', &text.bytes).filter_map(|at| pair_at(text, at));
-        self.read_values(findings, pairs, |naming| choose(naming & rules));
+        self.read_values(findings, pairs, by_words, choose);
     }
 
+    /// `by_words` returns further rules that name a value.
     fn read_values(
         &self,
         findings: &mut Findings<'_, '_>,
         assignments: impl Iterator<Item = Assignment>,
+        by_words: impl Fn(&Assignment) -> RuleSet,
         choose: impl Fn(RuleSet) -> Option<usize>,
     ) {
         let text = findings.text;
-        let (mut quotes, mut parents, mut hidden) = (OpenQuotes::default(), Parents::below(findings.name), 0);
+        let mut quotes = OpenQuotes::default();
+        let mut parents = Parents::below(findings.name);
+        let mut hidden = 0;
         for assignment in assignments {
             // Reading a value again for each name in it would take quadratic time.
             if assignment.separator < hidden {
                 continue;
             }
-            let Some(rule) = choose(self.rules_in_text(text, &assignment, &mut parents)) else { continue };
+            let naming = self.rules_in_text(text, &assignment, &mut parents) | by_words(&assignment);
+            let Some(rule) = choose(naming) else { continue };
             if is_hole_with_format(text, &assignment) {
                 continue;
             }
@@ -212,36 +255,11 @@ impl Names {
         }
     }
 
-    /// Reads the name before a colon or an equals sign, if it may be a wanted one.
+    /// Whether the name before a colon or an equals sign may end with a wanted one.
     #[inline]
-    fn assignment_at(&self, text: &Unescaped<'_>, separator: usize) -> Option<Assignment> {
-        let last = text.run_start(separator, is_blank);
-        // `"user[password]":` and `form['password']=`.
-        let end = text.run_start(last, |byte| is_quote(byte) || byte == b']');
-        if !self.may_end_with_name(&text.bytes[..end]) && !text.bytes[..end].ends_with(b"alue") {
-            return None;
-        }
-        let name = text.run_start(end, is_name_byte)..end;
-        let quote = is_quote(text.before(last)).then(|| last - 1);
-        let is_colon = text.bytes[separator] == b':';
-        // `token::parse` and `/etc/passwd: no such file`.
-        let is_path = text.byte(separator + 1) == b':' || text.before(name.start) == b'/';
-        if is_colon && quote.is_none() && is_path {
-            return None;
-        }
-        // In the log of `sudo`, this is the working directory.
-        if text.bytes[..separator].ends_with(b" ; PWD") && text.byte(separator + 1) == b'/' {
-            return None;
-        }
-        let is_long = matches!(text.bytes[separator..], [b'=', b'>', ..] | [_, b'=', b' ', ..]);
-        let from = separator + if is_long { 2 } else { 1 };
-        // In `password= user=ann`, the password is empty.
-        let from = match (quote, is_colon || last < separator) {
-            (Some(_), _) => text.run_end(from, |byte| byte.is_ascii_whitespace()),
-            (None, true) => text.run_end(from, is_blank),
-            (None, false) => from,
-        };
-        Some(Assignment { name, quote, separator, from })
+    fn may_be_named(&self, text: &Unescaped<'_>, separator: usize) -> bool {
+        let before = &text.bytes[..name_end(text, text.run_start(separator, is_blank))];
+        self.may_end_with_name(before) || before.ends_with(b"alue")
     }
 
     fn may_end_with_name(&self, text: &[u8]) -> bool {
@@ -250,6 +268,9 @@ impl Names {
             [.., first, second, last] if second.is_ascii_alphanumeric() => {
                 has(&self.endings, second, last)
                     && (is_separator(first) || has(&self.before_endings, first, second))
+            }
+            [.., first, b'_' | b'-' | b'.', last] if first.is_ascii_alphanumeric() => {
+                has(&self.endings, first, last)
             }
             [.., last] => self.endings[slot(last)] != 0,
             [] => false,
@@ -267,7 +288,8 @@ impl Names {
         assignment: &Assignment,
         parents: &mut Parents<'_>,
     ) -> RuleSet {
-        let (written, mut naming) = (&text.bytes[assignment.name.clone()], RuleSet::default());
+        let written = &text.bytes[assignment.name.clone()];
+        let mut naming = RuleSet::default();
         for name in self.ending_like(written) {
             let is_named = match overlap(&name.letters, written) {
                 Overlap::Whole(_) if name.is_built_in && is_test_result(text, assignment) => false,
@@ -285,7 +307,7 @@ impl Names {
             }
         }
         for meaning in meanings(text, assignment) {
-            naming |= self.rules_for(meaning, self.rules);
+            naming |= self.rules_for(meaning, self.rules) | self.rules_for_words(meaning);
         }
         naming
     }
@@ -297,9 +319,54 @@ impl Name {
         if !self.is_built_in {
             return *before == b'.' || is_start(written, start);
         }
+        if HARMLESS_STARTS.iter().any(|harmless| written[..start].ends_with(harmless)) {
+            return false;
+        }
         let is_hump = !before.is_ascii_uppercase() && written[start].is_ascii_uppercase();
         self.letters.len() >= MIN_SUFFIX_BYTES || is_separator(*before) || is_hump
     }
+}
+
+/// Reads the name before a colon or an equals sign.
+fn assignment_at(text: &Unescaped<'_>, separator: usize) -> Option<Assignment> {
+    let last = text.run_start(separator, is_blank);
+    let end = name_end(text, last);
+    let name = text.run_start(end, is_name_byte)..end;
+    let quote = is_quote(text.before(last)).then(|| last - 1);
+    let is_colon = text.bytes[separator] == b':';
+    // `token::parse` and `/etc/passwd: no such file`.
+    let is_path = text.byte(separator + 1) == b':' || text.before(name.start) == b'/';
+    if is_colon && quote.is_none() && is_path {
+        return None;
+    }
+    // In the log of `sudo`, this is the working directory.
+    if text.bytes[..separator].ends_with(b" ; PWD") && text.byte(separator + 1) == b'/' {
+        return None;
+    }
+    let is_long = matches!(text.bytes[separator..], [b'=', b'>', ..] | [_, b'=', b' ', ..]);
+    let from = separator + if is_long { 2 } else { 1 };
+    // In `password= user=ann`, the password is empty.
+    let from = match (quote, is_colon || last < separator) {
+        (Some(_), _) => text.run_end(from, |byte| byte.is_ascii_whitespace()),
+        (None, true) => text.run_end(from, is_blank),
+        (None, false) => from,
+    };
+    Some(Assignment { name, quote, separator, from })
+}
+
+/// Skips the end of `"user[password]"` and `form['password']`.
+#[inline]
+fn name_end(text: &Unescaped<'_>, last: usize) -> usize {
+    text.run_start(last, is_closer)
+}
+
+fn separator_after(text: &Unescaped<'_>, name_end: usize) -> Option<usize> {
+    let at = text.run_end(text.run_end(name_end, is_closer), is_blank);
+    b":=".contains(&text.byte(at)).then_some(at)
+}
+
+fn is_closer(byte: u8) -> bool {
+    is_quote(byte) || byte == b']'
 }
 
 /// Go and Automake print `PASS: TestSignIn`.
@@ -359,9 +426,7 @@ fn end_for<'w>(letters: &[u8], written: &'w [u8]) -> &'w [u8] {
 /// Whether the rest of a path has words, and all of them only describe a secret.
 fn only_describes(rest: &[u8]) -> bool {
     let mut words = rest.split(|byte| is_separator(*byte)).filter(|word| !word.is_empty()).peekable();
-    let describes =
-        |word: &[u8]| DESCRIBING_WORDS.split(' ').any(|known| known.as_bytes().eq_ignore_ascii_case(word));
-    words.peek().is_some() && words.all(describes)
+    words.peek().is_some() && words.all(|word| words::is_in(DESCRIBING_WORDS, word))
 }
 
 fn starts_part(path: &[u8], start: usize) -> bool {

@@ -10,9 +10,9 @@ use memchr::memchr_iter;
 use super::found::Shape;
 use crate::unescape::Unescaped;
 
-/// Values that only say that there is none.
-const NO_VALUES: [&[u8]; 9] =
-    [b"null", b"true", b"false", b"None", b"True", b"False", b"nil", b"<nil>", b"undefined"];
+/// Values that only say whether there is one.
+const NO_VALUES: [&[u8]; 11] =
+    [b"null", b"true", b"false", b"None", b"True", b"False", b"nil", b"<nil>", b"undefined", b"Yes", b"No"];
 
 /// Words after which the credentials of an `Authorization` header follow.
 const SCHEMES: [&[u8]; 5] = [b"bearer", b"basic", b"token", b"apikey", b"negotiate"];
@@ -81,6 +81,14 @@ pub(super) fn read_value(
         name.len() >= word.len() && text.bytes[name.end - word.len()..name.end].eq_ignore_ascii_case(word)
     };
     let is_cookie = ends_with(b"cookie");
+    // The cookie of the Remote Desktop Protocol is the name of a user.
+    if is_cookie && text.bytes[*from..].starts_with(b"mstshash") {
+        return None;
+    }
+    // PowerShell logs its scripts: `$a.Credentials = [Net.CredentialCache]::DefaultCredentials`.
+    if text.byte(*from) == b'[' && text.bytes[text.run_end(from + 1, is_name_byte)..].starts_with(b"]::") {
+        return None;
+    }
     let (end, shape) = match (quote, text.byte(*from)) {
         (Some(_), b'[' | b'{' | b'(') => (reader.brackets_end(*from), Shape::Bare { quote: *quote }),
         (Some(_), _) => {

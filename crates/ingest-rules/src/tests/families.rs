@@ -36,7 +36,7 @@ fn secrets_in_urls_are_found() {
         https://api.telegram.org/bot«123456:§»/sendMessage https://hooks.zapier.com/«hooks/catch/123/abcdef/»
         https://a.blob.core.windows.net/c?sv=2024-01-01&sig=«a%2Fb%2B§%3D»&se=1 {"u":"/?a=1\u0026sig=«§»"}
         /a?Expires=1&Signature=«a~§_»&Key-Pair-Id=K /b?X-Goog-Signature=«§» oauth_signature=«§»
-        https://«§»@example.org/a.git https://«§»:«x-oauth-basic»@example.org nats://«s3cr3tT0ken99»@queue:4222
+        https://«§»@host/a.git https://«§»:«x-oauth-basic»@host nats://«s3cr3tT0ken99»@queue:4222
         ssh://git@host/a https://ann@host/a postgres://reporting-user@db/shop https://host/@§
         sig=15 signature=invalid {"Signature":"Microsoft Windows Publisher"} https://hooks.slack.com/ is down
         "#,
@@ -63,6 +63,8 @@ fn secret_words_count_inside_names() {
         [{"name":"DB_PASSWORD_PROD","value":"«abc»"}] ["MAIL_KEY","«abc»"] run --password-prod «abc» REDIS_PASS_EU: «abc»
         PASSWORD_FILE=/run/a SECRET_NAME=db TOKEN_URL=/token PUBLIC_KEY=abc PARTITION_KEY=7 AWS_ACCESS_KEY_ID=a KEY=a
         {"password_min_length":8,"secretName":"db","token_bucket":"a","TokenElevationType":"1","cache_key":"a"}
+        System.Core, PublicKeyToken=b77a5c561934e089 {"ElevatedToken":"1"} Elevated Token: Yes Cookie: mstshash=ann
+        $client.Credentials = [Net.CredentialCache]::DefaultCredentials
         InvalidPasswordException: refused password_reset.go:12 secret-volume: mounted PASS_MAX_DAYS=90
         "#,
     );
@@ -110,7 +112,7 @@ fn ids_are_not_cards() {
     let rules = built_in();
     assert_eq!(verdict(&rules, 1, "x", &[("order_id", "4111111111111111")]).unwrap(), Verdict::Keep);
     for number in (0..2_000_u64).map(|step| step.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 11) {
-        let line = format!(r#"{{"owner":{number},"msg":"request {number} for /items/{number}"}}"#);
+        let line = format!(r#"{{"owner":{number},"msg":"request {number} for /items/{number} 200"}}"#);
         assert_eq!(stored(&rules, 1, &line), line);
     }
 }
