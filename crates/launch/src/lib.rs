@@ -30,6 +30,7 @@ mod inputs;
 mod isolation;
 mod load;
 mod loaded;
+mod local_state;
 mod metrics_list;
 mod overrides;
 mod program;

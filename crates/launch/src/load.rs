@@ -17,6 +17,7 @@ use larch_settings::{
 use larch_usage::UsageSettings;
 
 use crate::loaded::LoadedSettings;
+use crate::local_state;
 use crate::program::Program;
 use crate::targets;
 
@@ -68,17 +69,12 @@ pub(crate) fn load(
     let input = Input { file, environment, flags: &arguments.settings, irregular_flags: LOKI_FLAGS };
     let mut tree = Tree::merge(schema, input)?;
     map_old_settings(&mut tree, schema);
-    derive_from_lifecycler(&mut tree);
     let runs_all = program.roles.len() > 1
         && tree.get("target").and_then(Node::text).is_none_or(|target| target == "all");
-    if !has_file {
-        derive_without_file(&mut tree);
-    }
-    if runs_all {
-        derive_for_all(&mut tree);
-    }
-    derive_for_cluster(&mut tree);
-    derive(&mut tree);
+    derive_all(&mut tree, has_file, runs_all);
+    let config_file = arguments.value("config.file").filter(|_| has_file);
+    let origin = config_file.map_or(Origin::Default, |name| Origin::WholeFile(name.into()));
+    let unplaced_log = local_state::place(&mut tree, schema, runs_all, origin);
     let serves_grpc = has_file || !runs_all || tree.get("server.grpc_listen_port").is_some();
     let retention_enabled =
         tree.get("compactor.retention_enabled").and_then(Node::text).and_then(switch) == Some(true);
@@ -105,6 +101,7 @@ pub(crate) fn load(
     refuse_ring_stores(&tree, &mut reader);
     refuse_short_heartbeat_timeout(&shared.common.ring, shared.memberlist.gossip_interval, &mut reader);
     let mut warnings = [tree.warnings(), &reader.warnings()].concat();
+    warnings.extend(unplaced_log.filter(|_| reader.uses("ingester")));
     let effective = reader.finish()?;
     if !retention_enabled {
         let given = |key: &str| tree.get(&format!("limits_config.{key}"));
@@ -122,8 +119,21 @@ pub(crate) fn load(
         warnings,
         retention_enabled,
         is_demo: arguments.switch("demo"),
-        config_file: arguments.value("config.file").filter(|_| has_file).map(str::to_owned),
+        config_file: config_file.map(str::to_owned),
     })
+}
+
+/// Fills in the settings that follow from others.
+fn derive_all(tree: &mut Tree, has_file: bool, runs_all: bool) {
+    derive_from_lifecycler(tree);
+    if !has_file {
+        derive_without_file(tree);
+    }
+    if runs_all {
+        derive_for_all(tree);
+    }
+    derive_for_cluster(tree);
+    derive(tree);
 }
 
 /// An unset variable of a shell must not turn access control off.

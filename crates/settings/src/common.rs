@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct CommonSettings {
-    /// Parent of all directories that are not configured themselves.
+    /// Parent of all directories that are not configured themselves. If it is empty, they follow a local store.
     pub path_prefix: String,
     /// Object storage for segments and rules.
     pub storage: CommonStorage,
@@ -60,12 +60,11 @@ pub fn refuse_short_heartbeat_timeout(ring: &RingSettings, gossip_interval: Span
 }
 
 /// Directories below `path_prefix`.
-const DIRECTORIES: [(&str, &str); 5] = [
+const DIRECTORIES: [(&str, &str); 4] = [
     ("ingester.wal.dir", "wal"),
     ("ingester.shutdown_marker_path", ""),
     ("ruler.rule_path", "rules-temp"),
     ("ruler.wal.dir", "ruler-wal"),
-    ("common.storage.filesystem.chunks_directory", "chunks"),
 ];
 
 /// Settings that configure an object store. Without them, objects are stored below `path_prefix`.
@@ -126,19 +125,28 @@ pub fn derive_from_lifecycler(tree: &mut Tree) {
 /// Fills in settings that were not set, from `common` and from other roles.
 pub fn derive(tree: &mut Tree) {
     if let Some(prefix) = text(tree, "common.path_prefix") {
-        derive_directories(tree, prefix.trim_end_matches('/'));
+        let prefix = prefix.trim_end_matches('/');
+        derive_directories(tree, prefix);
+        if !STORES.iter().any(|path| tree.is_set(path)) {
+            let directory = format!("{prefix}/chunks");
+            tree.derive("common.storage.filesystem.chunks_directory", &directory, "common.path_prefix");
+        }
     }
     for (from, to) in SAME.into_iter().chain(ACROSS_ROLES) {
         derive_from(tree, from, to);
     }
 }
 
+/// Gives settings without a `common.path_prefix` this one. Their store stays where it is.
+pub fn derive_path_prefix(tree: &mut Tree, prefix: &str, from: &str) {
+    // It may be an empty text.
+    tree.take("common.path_prefix");
+    tree.derive("common.path_prefix", prefix, from);
+    derive_directories(tree, prefix.trim_end_matches('/'));
+}
+
 fn derive_directories(tree: &mut Tree, prefix: &str) {
-    let stores_elsewhere = STORES.iter().any(|path| tree.is_set(path));
     for (path, name) in DIRECTORIES {
-        if path.starts_with("common.storage") && stores_elsewhere {
-            continue;
-        }
         let directory = if name.is_empty() { prefix.to_owned() } else { format!("{prefix}/{name}") };
         tree.derive(path, &directory, "common.path_prefix");
     }

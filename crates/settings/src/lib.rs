@@ -28,7 +28,8 @@ mod top;
 
 pub use blocks::Blocks;
 pub use common::{
-    CommonSettings, declare_lifecycler, derive, derive_from_lifecycler, refuse_short_heartbeat_timeout,
+    CommonSettings, declare_lifecycler, derive, derive_from_lifecycler, derive_path_prefix,
+    refuse_short_heartbeat_timeout,
 };
 pub use ignored::{ignored_keys, warn_of_retention};
 pub use legacy::{

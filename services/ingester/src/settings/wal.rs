@@ -14,7 +14,7 @@ pub struct WalSettings {
     pub sync: WalSync,
     /// Time between syncs with `sync: interval`.
     pub sync_interval: Span,
-    /// Flushes and uploads all rows when the process stops.
+    /// Flushes and uploads all rows when the process stops. On by default if neither `dir` nor `common.path_prefix` is set.
     pub flush_on_shutdown: bool,
     /// Memory for rows, during the replay and afterwards. Rows beyond it are flushed.
     pub replay_memory_ceiling: ByteSize,

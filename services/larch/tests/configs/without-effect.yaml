@@ -9,3 +9,4 @@ operational_config:
 chunk_store_config:
   chunk_cache_config:
     memcached_client: {host: memcached}
+common: {path_prefix: data}

@@ -98,6 +98,8 @@ fn printed_defaults() -> Node {
     let mut command = Command::new(env!("CARGO_BIN_EXE_larch"));
     command.current_dir(folder.path()).env_clear();
     command.args(["-config.file=empty.yaml", "-print-config-stderr", "-verify-config"]);
+    // This is the default. If it is not set, a warning follows and `flush_on_shutdown` is derived.
+    command.arg("-ingester.wal.dir=wal");
     let printed = String::from_utf8(command.output().unwrap().stderr).unwrap();
     let is_setting =
         |line: &&str| !line.starts_with("failed parsing") && !line.starts_with("config is valid");
