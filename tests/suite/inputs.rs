@@ -28,7 +28,9 @@ impl Server {
     }
 
     fn call(&self, tenant: &str, method: &str, path: &str, body: &str) -> HttpResponse {
-        let headers = [("x-scope-orgid", tenant), ("content-type", "application/json")];
+        // Without a `User-Agent`, Larch would take the client for rsyslog.
+        let headers =
+            [("x-scope-orgid", tenant), ("content-type", "application/json"), ("user-agent", "test")];
         self.larch.request(method, path, &headers, body)
     }
 

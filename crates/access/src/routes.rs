@@ -50,10 +50,7 @@ pub(crate) fn requirement(route: &str, method: &Method) -> Option<Requirement> {
         "/ready" | "/login" | "/login/callback" | "/logout" => (Need::Nothing, Effect::Read),
         // The health checks of Seq have no credential, and those of Elasticsearch have that of their shipper.
         "/health" | "/api/events" => (Need::Nothing, Effect::Read),
-        "/elasticsearch"
-        | "/elasticsearch/"
-        | "/elasticsearch/_cat/health"
-        | "/elasticsearch/_cluster/health" => (Need::Credential, Effect::Read),
+        _ if ELASTICSEARCH_ROUTES.contains(&route) => (Need::Credential, Effect::Read),
         "/ui" | "/ui/" | "/ui/{name}" => (Need::Nothing, Effect::Read),
         "/larch/api/v1/login" if reads => (Need::Nothing, Effect::Read),
         "/larch/api/v1/login" | "/larch/api/v1/tenants" => (Need::Credential, Effect::Read),
@@ -104,6 +101,23 @@ const PUSH_ROUTES: &[&str] = &[
     "/elasticsearch/{index}/_bulk",
     "/elasticsearch/{index}/{type}",
     "/elasticsearch/{index}/{type}/{id}",
+];
+
+/// Their answers are constant, whatever the method.
+const ELASTICSEARCH_ROUTES: &[&str] = &[
+    "/elasticsearch",
+    "/elasticsearch/",
+    "/elasticsearch/_cat/health",
+    "/elasticsearch/_cluster/health",
+    "/elasticsearch/_component_template/{name}",
+    "/elasticsearch/_data_stream/{name}",
+    "/elasticsearch/_index_template/{name}",
+    "/elasticsearch/_license",
+    "/elasticsearch/_refresh",
+    "/elasticsearch/_template/{name}",
+    "/elasticsearch/_xpack",
+    "/elasticsearch/{index}",
+    "/elasticsearch/{index}/_refresh",
 ];
 
 /// The gRPC methods for clients. All of them push.

@@ -23,7 +23,7 @@ use larch_wal::{Dir, OsDir};
 use crate::cluster::{Announcement, find_place};
 use crate::demo::Demo;
 use crate::grpc_health;
-use crate::inputs::{extra_ports, front, health_checks};
+use crate::inputs::{client_routes, extra_ports, front};
 use crate::loaded::LoadedSettings;
 use crate::overrides::OverridesModule;
 use crate::program::Program;
@@ -254,7 +254,7 @@ fn operational_pages(
         .merge(home_page(&settings.server))
         .merge(config.routes())
         .merge(rings.routes())
-        .merge(health_checks(process))
+        .merge(client_routes(process))
 }
 
 /// Options of the store. It reads a tenant's encryption settings on each use, so changed overrides apply at

@@ -12,7 +12,7 @@ pub struct TokenBucket {
     /// Tokens per second.
     rate: f64,
     burst: u64,
-    /// Tokens at the time `last`. Rounding may put it slightly below 0.
+    /// Tokens at the time `last`. Below 0 after [`TokenBucket::overdraw`], or slightly by rounding.
     tokens: f64,
     last: Monotonic,
 }
@@ -34,6 +34,11 @@ impl TokenBucket {
             self.tokens = left;
         }
         allowed
+    }
+
+    /// Takes tokens that the bucket may lack. It then refuses everything until the rate has earned them.
+    pub fn overdraw(&mut self, n: u64) {
+        self.tokens -= n as f64;
     }
 
     /// Returns tokens of a request that was refused for another reason.

@@ -38,5 +38,5 @@ pub use settings::{
     DeniedAction, GenericFields, IngestAction, IngestRule, LabelRules, LimitsSettings, MAX_INGEST_RULES,
     OperationalSettings, OtlpLimits, PolicyLimits, PriorityStream, QueryKind, QueueSettings, RateStrategy,
     RelabelAction, RelabelSettings, RemoteWriteSettings, RemoteWriteTls, ResourceAttributes,
-    RuntimeConfigSettings, ShardStreamsSettings, SseType, StreamRetention,
+    RuntimeConfigSettings, ShardStreamsSettings, SseType, StreamRate, StreamRetention,
 };

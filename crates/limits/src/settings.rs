@@ -23,7 +23,7 @@ pub use larch_relabel::{RelabelAction, RelabelSettings};
 pub use limits::{LimitsSettings, RateStrategy, SseType};
 pub use operational::OperationalSettings;
 pub use otlp::{AttributeAction, AttributesSettings, OtlpLimits, ResourceAttributes};
-pub use policies::{BlockedUntil, PolicyLimits, PriorityStream};
+pub use policies::{BlockedUntil, PolicyLimits, PriorityStream, StreamRate};
 pub use queries::{BlockedQuery, QueryKind};
 pub use remote_write::{
     AuthorizationSettings, BasicAuthSettings, QueueSettings, RemoteWriteSettings, RemoteWriteTls,

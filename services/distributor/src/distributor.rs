@@ -11,7 +11,6 @@ use bytes::Bytes;
 use http::request::Parts;
 use http::{HeaderMap, Request};
 use larch_api::{Tenancy, TenantAccess};
-use larch_limits::LimitsSettings;
 use larch_proto::{AccessPolicy, AppendRequest, AppendStream};
 use larch_role::{Host, TenantLimits};
 use larch_rpc::CallContext;
@@ -24,10 +23,11 @@ use crate::activity::{Activity, INVALID_PUSH};
 use crate::body::read_body;
 use crate::check::{AcceptedStream, AcceptedVolume, CheckedPush};
 use crate::compiled_limits::{LimitDefaults, LimitsCache};
+use crate::decode::RecordOptions;
 use crate::decompress::SizeBound;
 use crate::error::PushError;
 use crate::failures::{FailureLog, shortened};
-use crate::head::{Endpoint, Head};
+use crate::head::{Endpoint, Head, Protocol};
 use crate::import::{self, ImportRefusal};
 use crate::inflight::{HeldBytes, Inflight};
 use crate::ingest_rules::HIDDEN;
@@ -35,8 +35,9 @@ use crate::label_cache::LabelCache;
 use crate::label_rules::LabelValues;
 use crate::metrics::{Account, Metrics, Reason, Volume, show_ingesters};
 use crate::outcome::{PushOutcome, Receipt};
+use crate::oversize::{self, Oversize};
 use crate::push_log::{agent_address, log_push, needs_address};
-use crate::rate::{Demand, RateExceeded, RateLimiter};
+use crate::rate::{Demand, RateExceeded, RateLimiter, demands};
 use crate::send::{Origin, SendResult, Sender};
 use crate::settings::DistributorSettings;
 use crate::stamp::Stamps;
@@ -156,7 +157,10 @@ impl Distributor {
             if endpoint == Endpoint::Import && self.limits.limits(&tenant).import_rate_mb <= 0.0 {
                 return Err(ImportRefusal::Off(tenant.clone()).into());
             }
-            let records = parts.extensions.remove().unwrap_or_default();
+            let mut records: RecordOptions = parts.extensions.remove().unwrap_or_default();
+            if matches!(endpoint, Endpoint::Records(_)) && self.limits.limits(&tenant).keep_equal_records {
+                records.push_id = Some(format!("{:016x}", self.env.random.next_u64()).into());
+            }
             let head = Head { records, ..Head::read(&parts.headers, endpoint)? };
             let held = self.hold(&tenant)?;
             let max = self.settings.max_recv_msg_size.as_u64();
@@ -361,7 +365,12 @@ impl Distributor {
                     bytes,
                 )?;
             } else {
-                self.admit(task, &accepted, &accepted_streams)?;
+                let may_overdraw = task.head.protocol != Protocol::Loki;
+                let demands = demands(&task.compiled.limits, &accepted, may_overdraw);
+                if may_overdraw {
+                    self.check_size(task, &demands, &streams, &accepted_streams)?;
+                }
+                self.admit(task, &demands, &accepted, &accepted_streams)?;
                 self.spread(task, &mut streams, &accepted_streams);
             }
             let (stamp, levels) = (self.stamps.next(&self.env), levels.into_names());
@@ -379,15 +388,32 @@ impl Distributor {
         Ok(Receipt::new(problems, blocked, actions))
     }
 
+    /// Comes before the rate limit, so that a client that repeats such a push takes nothing from others.
+    fn check_size(
+        &self,
+        task: &PushTask,
+        demands: &[Demand],
+        streams: &[AppendStream],
+        accepted_streams: &[AcceptedStream],
+    ) -> Result<(), Oversize> {
+        self.rates.check_size(&task.compiled.limits, demands)?;
+        for (stream, accepted) in streams.iter().zip(accepted_streams) {
+            let shards =
+                || self.stream_rates.current_shards(&task.tenant, StreamId::of_canonical(&stream.labels));
+            oversize::check_stream(&task.compiled.limits, stream, accepted.volume.line_bytes, shards)?;
+        }
+        Ok(())
+    }
+
     fn admit(
         &self,
         task: &PushTask,
+        demands: &[Demand],
         accepted: &[AcceptedVolume],
         streams: &[AcceptedStream],
     ) -> Result<(), RateExceeded> {
         let limits = &task.compiled.limits;
-        let demands = demands(limits, accepted);
-        let admitted = self.rates.admit(self.env.clock.monotonic(), &task.tenant, limits, &demands);
+        let admitted = self.rates.admit(self.env.clock.monotonic(), &task.tenant, limits, demands);
         if let Err(error) = &admitted {
             for accepted in accepted {
                 let account = accepted.account(&task.tenant, &task.head);
@@ -448,25 +474,4 @@ impl Distributor {
 /// Returns true for errors that operators should look at.
 fn is_failure(error: &PushError) -> bool {
     error.kind().http() >= 500 && !matches!(error, PushError::Busy | PushError::BodyLate)
-}
-
-/// Returns the bytes for the tenant's rate limit and for each policy with its own limit.
-fn demands(limits: &LimitsSettings, accepted: &[AcceptedVolume]) -> Vec<Demand> {
-    let mut demands: Vec<Demand> = Vec::new();
-    for accepted in accepted {
-        let has_own_rate = |policy: &&str| {
-            let own = limits.policy_override_limits.get(*policy);
-            own.is_some_and(|own| own.ingestion_rate_mb > 0.0)
-        };
-        let policy = accepted.policy.as_deref().filter(has_own_rate);
-        let (lines, bytes) = (accepted.volume.rows, accepted.rate_bytes());
-        match demands.iter_mut().find(|demand| demand.policy.as_deref() == policy) {
-            Some(demand) => {
-                demand.lines += lines;
-                demand.bytes += bytes;
-            }
-            None => demands.push(Demand { policy: policy.map(Into::into), lines, bytes }),
-        }
-    }
-    demands
 }

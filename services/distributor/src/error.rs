@@ -13,6 +13,7 @@ use crate::import::ImportRefusal;
 use crate::inflight::InflightLimitReached;
 use crate::labels::LabelError;
 use crate::media_type::InvalidMediaType;
+use crate::oversize::Oversize;
 use crate::rate::RateExceeded;
 
 /// Reason for rejecting a push. Nothing is stored, or not reliably.
@@ -67,6 +68,8 @@ pub(crate) enum PushError {
     Rules(#[from] RuleError),
     #[error(transparent)]
     Rate(#[from] RateExceeded),
+    #[error(transparent)]
+    Oversize(#[from] Oversize),
     #[error("an import must be protobuf in a snappy block: send Content-Type: application/x-protobuf")]
     ImportFormat,
     #[error(transparent)]
@@ -90,6 +93,7 @@ impl PushError {
             Self::Denied(denial) => denial.kind,
             Self::BodyTooLarge { .. }
             | Self::Decompressed(_)
+            | Self::Oversize(_)
             | Self::Labels(LabelError::TooLarge { .. })
             | Self::TooManyElements(_) => ErrorKind::TooLarge,
             Self::BodyLate => ErrorKind::Timeout,

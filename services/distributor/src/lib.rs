@@ -29,6 +29,7 @@ mod metrics;
 mod module;
 mod otlp_answer;
 mod outcome;
+mod oversize;
 mod proto_fields;
 mod push_log;
 mod pushed;

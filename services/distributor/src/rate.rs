@@ -9,7 +9,9 @@ use larch_membership::{Members, ServiceKind};
 use larch_types::{Monotonic, TenantId};
 use parking_lot::Mutex;
 
+use crate::check::AcceptedVolume;
 use crate::import::ImportRefusal;
+use crate::oversize::{self, Oversize};
 
 /// One token bucket per tenant, and one per policy with its own rate.
 #[derive(Debug)]
@@ -36,6 +38,8 @@ pub(crate) struct Demand {
     pub(crate) policy: Option<Box<str>>,
     pub(crate) lines: u64,
     pub(crate) bytes: u64,
+    /// Whether a full bucket admits more than its burst.
+    pub(crate) may_overdraw: bool,
 }
 
 /// The push exceeds a rate limit.
@@ -63,6 +67,15 @@ impl RateLimiter {
         self.members.view().alive(ServiceKind::Distributor).count().max(1)
     }
 
+    /// Checks that no demand would overdraw its bucket too far.
+    pub(crate) fn check_size(&self, limits: &LimitsSettings, demands: &[Demand]) -> Result<(), Oversize> {
+        for demand in demands {
+            let (rate, burst) = self.rate_of(limits, demand.policy.as_deref());
+            oversize::check_push(demand.bytes, rate, burst)?;
+        }
+        Ok(())
+    }
+
     /// Takes all demands from their buckets, or none of them.
     pub(crate) fn admit(
         &self,
@@ -77,8 +90,11 @@ impl RateLimiter {
         for demand in demands {
             let (rate, burst) = self.rate_of(limits, demand.policy.as_deref());
             let bucket = bucket(&mut buckets, (tenant.clone(), demand.policy.clone()), rate, burst, now);
-            if !bucket.tokens.allow(now, demand.bytes) {
-                let wait = bucket.tokens.wait(now, demand.bytes);
+            let due = if demand.may_overdraw && rate > 0.0 { demand.bytes.min(burst) } else { demand.bytes };
+            if bucket.tokens.allow(now, due) {
+                bucket.tokens.overdraw(demand.bytes - due);
+            } else {
+                let wait = bucket.tokens.wait(now, due);
                 longest = longest.zip(wait).map(|(one, other)| one.max(other));
                 exceeded.push((demand.clone(), rate as u64));
             }
@@ -137,6 +153,31 @@ impl RateLimiter {
     }
 }
 
+/// Returns the bytes for the tenant's rate limit and for each policy with its own limit.
+pub(crate) fn demands(
+    limits: &LimitsSettings,
+    accepted: &[AcceptedVolume],
+    may_overdraw: bool,
+) -> Vec<Demand> {
+    let mut demands: Vec<Demand> = Vec::new();
+    for accepted in accepted {
+        let has_own_rate = |policy: &&str| {
+            let own = limits.policy_override_limits.get(*policy);
+            own.is_some_and(|own| own.ingestion_rate_mb > 0.0)
+        };
+        let policy = accepted.policy.as_deref().filter(has_own_rate);
+        let (lines, bytes) = (accepted.volume.rows, accepted.rate_bytes());
+        match demands.iter_mut().find(|demand| demand.policy.as_deref() == policy) {
+            Some(demand) => {
+                demand.lines += lines;
+                demand.bytes += bytes;
+            }
+            None => demands.push(Demand { policy: policy.map(Into::into), lines, bytes, may_overdraw }),
+        }
+    }
+    demands
+}
+
 /// Returns the bucket, updated to the current limits.
 fn bucket(
     buckets: &mut HashMap<BucketKey, Bucket>,
@@ -185,7 +226,7 @@ impl fmt::Display for RateExceeded {
             );
         }
         write!(f, "ingestion rate limit exceeded for user {tenant} across multiple buckets: ")?;
-        for (index, (Demand { policy, lines, bytes }, rate)) in self.exceeded.iter().enumerate() {
+        for (index, (Demand { policy, lines, bytes, .. }, rate)) in self.exceeded.iter().enumerate() {
             let comma = if index > 0 { ", " } else { "" };
             let of =
                 policy.as_deref().map_or_else(|| "no policy".to_owned(), |name| format!("policy {name}"));
@@ -209,7 +250,7 @@ mod tests {
     }
 
     fn demand(policy: Option<&str>, bytes: u64) -> Demand {
-        Demand { policy: policy.map(Into::into), lines: 2, bytes }
+        Demand { policy: policy.map(Into::into), lines: 2, bytes, may_overdraw: false }
     }
 
     const MB: u64 = 1 << 20;
@@ -243,6 +284,22 @@ mod tests {
         assert!(admit(60_000, 6 * MB + 1).is_err(), "more than a burst never passes");
         let other: TenantId = "other".parse().unwrap();
         assert_eq!(limiter.admit(at(0), &other, &limits, &[demand(None, MB)]), Ok(()));
+    }
+
+    #[test]
+    fn an_overdraft_needs_a_full_bucket_and_is_paid_back() {
+        let limiter = limiter(1);
+        let tenant: TenantId = "t".parse().unwrap();
+        let admit = |millis, bytes| {
+            let demand = Demand { may_overdraw: true, ..demand(None, bytes) };
+            limiter
+                .admit(at(millis), &tenant, &LimitsSettings::default(), &[demand])
+                .map_err(|error| error.wait)
+        };
+        assert_eq!(admit(0, 14 * MB), Ok(()));
+        assert_eq!(admit(0, 4 * MB), Err(Some(Duration::from_secs(3))));
+        assert_eq!(admit(3000, 14 * MB), Err(Some(Duration::from_millis(500))));
+        assert_eq!(admit(3500, 14 * MB), Ok(()));
     }
 
     #[test]

@@ -133,6 +133,11 @@ impl StreamRates {
         shards
     }
 
+    /// Returns the number of write shards of the stream's last push.
+    pub(crate) fn current_shards(&self, tenant: &TenantId, stream: StreamId) -> u32 {
+        self.known.lock().streams.get(&(tenant.clone(), stream)).map_or(1, |seen| seen.shards)
+    }
+
     /// Removes inactive streams and exports the rates of the others.
     fn refresh(&self, now: Monotonic) {
         let started = self.clock.monotonic();

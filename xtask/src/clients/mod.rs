@@ -50,13 +50,14 @@ enum Program {
     },
 }
 
-const CLIENTS: [(&str, Program, Retries); 10] = [
+const CLIENTS: [(&str, Program, Retries); 11] = [
     ("seqlog", Program::Python("seqlog"), Retries::Never),
     ("seqlog-clef", Program::Python("seqlog"), Retries::Never),
     ("seq-logging", Program::Node("seq-logging"), Retries::Refusals),
     ("winston-seq", Program::Node("@datalust/winston-seq"), Retries::Refusals),
     ("elasticsearch", Program::Python("elasticsearch"), Retries::Refusals),
     ("elasticsearch8", Program::Python("elasticsearch8"), Retries::Refusals),
+    ("winston-elasticsearch", Program::Node("winston-elasticsearch"), Retries::Outages),
     ("rsyslog-bulk", Program::Rsyslog { is_bulk: true }, Retries::Outages),
     ("rsyslog-single", Program::Rsyslog { is_bulk: false }, Retries::Outages),
     ("winston-loki", Program::Node("winston-loki"), Retries::Outages),

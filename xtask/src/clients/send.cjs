@@ -47,6 +47,29 @@ const clients = {
     await sendAll(withWinston(transport), () => transport.flush());
   },
 
+  async "winston-elasticsearch"() {
+    const { ElasticsearchTransport } = require("winston-elasticsearch");
+    const clientOpts = { node: `${serverUrl}/elasticsearch`, auth: { apiKey: key } };
+    const transport = new ElasticsearchTransport({ index: "shop", clientOpts });
+    // The transport does not tell what was acknowledged, but its client does.
+    let acknowledged = 0;
+    transport.client.diagnostic.on("response", (error, result) => {
+      if (!error && result.body?.errors === false) acknowledged += result.body.items.length;
+    });
+    transport.on("error", fail);
+    let logged = 0;
+    const log = withWinston(transport);
+    await sendAll(
+      (number) => {
+        logged++;
+        log(number);
+      },
+      async () => {
+        while (acknowledged < logged) await new Promise((resolve) => setTimeout(resolve, 100));
+      },
+    );
+  },
+
   async "winston-loki"() {
     const LokiTransport = require("winston-loki");
     const options = { host: serverUrl, basicAuth: `any:${key}`, json: true, interval: 0.1, labels: { app: "peer" } };

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 /// Shippers choose their format by the version. From 8 on, they send no types of documents.
 const ELASTICSEARCH_VERSION: &str = "8.19.0";
 
-pub(crate) fn health_checks(process: &Process) -> Router {
+pub(super) fn routes(process: &Process) -> Router {
     Router::new()
         .route("/health", get(seq_health))
         .route("/api/events", get(seq_health))
@@ -46,7 +46,7 @@ fn status_of(process: &Process) -> StatusCode {
 }
 
 /// The official clients refuse responses without this header.
-fn as_elasticsearch(status: StatusCode, body: &Value) -> Response {
+pub(super) fn as_elasticsearch(status: StatusCode, body: &Value) -> Response {
     let mut response = json(status, body);
     response.headers_mut().insert("x-elastic-product", HeaderValue::from_static("Elasticsearch"));
     response

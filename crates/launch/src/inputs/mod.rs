@@ -6,9 +6,11 @@
 mod health;
 mod origins;
 mod ports;
+mod setup;
 
 use std::sync::Arc;
 
+use axum::Router;
 use axum::body::Body;
 use axum::extract::Request;
 use axum::middleware::Next;
@@ -17,11 +19,15 @@ use futures_util::{StreamExt, stream};
 use http::header::{CONTENT_LENGTH, USER_AGENT};
 use http::{Method, StatusCode};
 use larch_access::route_of;
-use larch_runtime::{Guard, ServerSettings};
+use larch_runtime::{Guard, Process, ServerSettings};
 
-pub(crate) use health::health_checks;
 use origins::PushOrigins;
 pub(crate) use ports::extra_ports;
+
+/// The calls of these clients that store nothing.
+pub(crate) fn client_routes(process: &Process) -> Router {
+    health::routes(process).merge(setup::routes())
+}
 
 /// Middleware in front of all others, for the habits of these clients.
 pub(crate) fn front(settings: &ServerSettings) -> Guard {
@@ -33,19 +39,20 @@ pub(crate) fn front(settings: &ServerSettings) -> Guard {
             route if origins::ROUTES.contains(&route) => {
                 Box::pin(async move { origins.serve(request, next).await })
             }
-            "/elasticsearch" | "/elasticsearch/" => Box::pin(allow_head(request, next)),
-            route if route.starts_with("/elasticsearch/") => Box::pin(make_rsyslog_retry(request, next)),
+            route if route.starts_with("/elasticsearch") => {
+                Box::pin(make_rsyslog_retry(allow_head(request), next))
+            }
             _ => Box::pin(next.run(request)),
         }
     })
 }
 
-/// Elasticsearch's clients ping with HEAD, which all other routes refuse. The router removes the body.
-async fn allow_head(mut request: Request, next: Next) -> Response {
+/// Elasticsearch's clients ask with HEAD whether something exists. All other routes refuse it. The router removes the body.
+fn allow_head(mut request: Request) -> Request {
     if request.method() == Method::HEAD {
         *request.method_mut() = Method::GET;
     }
-    next.run(request).await
+    request
 }
 
 /// Breaks the connection during a response that asks for a retry, if the client sends no `User-Agent`.

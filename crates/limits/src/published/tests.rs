@@ -87,6 +87,7 @@ fn numbers_are_nanoseconds_bytes_and_switches() {
         max_line_size 262144
         max_line_size_truncate 0
         increment_duplicate_timestamp 0
+        keep_equal_records 0
         allow_structured_metadata 1
         max_structured_metadata_size 65536
         max_structured_metadata_entries_count 128

@@ -10,6 +10,11 @@ impl Section for LimitsSettings {
         check_numbers(self)?;
         check_spans(self)?;
         check_otlp(self)?;
+        ensure(
+            !self.keep_equal_records || self.allow_structured_metadata,
+            "keep_equal_records",
+            "needs allow_structured_metadata, because it marks each record with its request",
+        )?;
         self.label_rules.check()?;
         check_ingest_rules(self)?;
         ensure(self.usage_labels.len() <= MAX_USAGE_LABELS, "usage_labels", "must be at most 10 labels")?;

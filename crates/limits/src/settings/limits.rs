@@ -18,7 +18,7 @@ pub struct LimitsSettings {
     pub ingestion_rate_strategy: RateStrategy,
     /// Ingestion rate in MB per second, including structured metadata; 0 refuses everything.
     pub ingestion_rate_mb: f64,
-    /// Burst in MB per distributor. No push may be larger.
+    /// Burst in MB per distributor. No push in Loki's format may be larger.
     pub ingestion_burst_size_mb: f64,
     /// Maximum length of a label name, in bytes.
     pub max_label_name_length: u32,
@@ -40,6 +40,8 @@ pub struct LimitsSettings {
     pub max_line_size_truncate_identifier: String,
     /// Adds a nanosecond to a line with the same timestamp as the line before it.
     pub increment_duplicate_timestamp: bool,
+    /// Keeps equal records of different requests from Elasticsearch's and Seq's clients and as lines. Retries then double them.
+    pub keep_equal_records: bool,
     /// Accepts structured metadata.
     pub allow_structured_metadata: bool,
     /// Maximum size of a line's structured metadata.
@@ -274,6 +276,7 @@ impl Default for LimitsSettings {
             max_line_size_truncate: false,
             max_line_size_truncate_identifier: String::new(),
             increment_duplicate_timestamp: false,
+            keep_equal_records: false,
             allow_structured_metadata: true,
             max_structured_metadata_size: ByteSize::kib(64),
             max_structured_metadata_entries_count: 128,

@@ -20,6 +20,7 @@ fn limits_defaults_are_those_of_loki() {
         max_line_size_truncate: false
         max_line_size_truncate_identifier: ""
         increment_duplicate_timestamp: false
+        keep_equal_records: false
         allow_structured_metadata: true
         max_structured_metadata_size: "64KB"
         max_structured_metadata_entries_count: 128
@@ -240,6 +241,10 @@ fn limits_refuse_what_cannot_be_meant() {
         (
             r#"{"ingestion_burst_size_mb": 0}"#,
             "ingestion_burst_size_mb: must be above 0, or nothing could be pushed at any rate",
+        ),
+        (
+            r#"{"keep_equal_records": true, "allow_structured_metadata": false}"#,
+            "keep_equal_records: needs allow_structured_metadata, because it marks each record with its request",
         ),
         (
             r#"{"per_stream_rate_limit_burst": "0"}"#,

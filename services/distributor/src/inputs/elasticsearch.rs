@@ -63,8 +63,7 @@ async fn document(State(input): State<Arc<Input>>, Path(segments): Segments, req
         return bulk(State(input), Path(segments), request).await;
     }
     if is_other_api || id.starts_with('_') && !kind.starts_with('_') {
-        let text =
-            "Larch only stores documents: use _bulk or _doc, and turn off templates and lifecycle policies";
+        let text = "Larch only stores documents: use _bulk or _doc, and turn off lifecycle policies and ingest pipelines";
         return refuse(&ErrorResponse { status: StatusCode::BAD_REQUEST, text: text.to_owned(), retry: 0 });
     }
     let result = push(&input, request, RecordFormat::Document, index, id).await;

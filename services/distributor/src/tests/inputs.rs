@@ -219,7 +219,7 @@ fn each_item_has_the_status_of_its_own_document() {
 fn other_calls_of_elasticsearch_store_nothing() {
     with_distributor(TestOptions::default(), async |distributor| {
         for path in
-            ["logs/_search", "_index_template/logs", "logs/_update/1", "logs/events/_search", "_ilm/policy/a"]
+            ["logs/_search", "_ingest/pipeline/a", "logs/_update/1", "logs/events/_search", "_ilm/policy/a"]
         {
             let reply = post(&distributor, &format!("/elasticsearch/{path}"), "{}").await;
             assert_eq!((reply.status, &reply.json()["status"]), (400, &json!(400)), "{path}");

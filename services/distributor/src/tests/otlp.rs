@@ -138,7 +138,7 @@ fn stores_valid_records_next_to_invalid_ones() {
 
 #[test]
 fn temporary_errors_make_collectors_retry() {
-    let limits = LimitsSettings { ingestion_burst_size_mb: 0.0001, ..LimitsSettings::default() };
+    let limits = LimitsSettings { ingestion_rate_mb: 0.0, ..LimitsSettings::default() };
     with_distributor(TestOptions { limits, ..TestOptions::default() }, async |distributor| {
         let body = request(&distributor, &["x"]).encode_to_vec();
         let refused = distributor.push(OTLP, &[PROTOBUF], body).await;

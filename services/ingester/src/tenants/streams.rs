@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use larch_limits::{LimitsSettings, TokenBucket};
+use larch_limits::{LimitsSettings, StreamRate, TokenBucket};
 use larch_types::{Monotonic, StreamId};
 use parking_lot::Mutex;
 
@@ -101,7 +101,6 @@ impl<'l> StreamLimits<'l> {
     /// primaries it is 34.
     pub(crate) fn new(limits: &LimitsSettings, policy: &'l str, primaries: u32) -> StreamLimits<'l> {
         let own = limits.policy_override_limits.get(policy);
-        let or = |own: Option<u64>, tenants: u64| own.filter(|own| *own > 0).unwrap_or(tenants);
         let own_count =
             own.is_some_and(|own| own.max_streams_per_user > 0 || own.max_global_streams_per_user > 0);
         let (local, global) = match own {
@@ -115,14 +114,8 @@ impl<'l> StreamLimits<'l> {
             (local, 0) => local,
             (local, share) => local.min(share),
         };
-        let own_rate = own.map(|own| own.per_stream_rate_limit.as_u64());
-        let own_burst = own.map(|own| own.per_stream_rate_limit_burst.as_u64());
-        StreamLimits {
-            group: if own_count { policy } else { "" },
-            max_streams,
-            rate: or(own_rate, limits.per_stream_rate_limit.as_u64()),
-            burst: or(own_burst, limits.per_stream_rate_limit_burst.as_u64()),
-        }
+        let StreamRate { rate, burst } = limits.stream_rate(policy);
+        StreamLimits { group: if own_count { policy } else { "" }, max_streams, rate, burst }
     }
 
     /// An import sends days of a stream in seconds, so only the distributor limits its rate.

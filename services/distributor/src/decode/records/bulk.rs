@@ -86,7 +86,8 @@ pub(super) fn read_document(text: &str, collector: &mut Collector<'_>) -> Result
 
 fn read_action<'t>(text: &'t str, members: &mut Vec<Member<'t>>) -> Option<ActionLine<'t>> {
     read_object(text, members).ok()?;
-    let &[Member { name, value }] = members.as_slice() else { return None };
+    // Elasticsearch reads only the first member, and winston-elasticsearch adds another.
+    let &[Member { name, value }, ..] = members.as_slice() else { return None };
     let all = [BulkAction::Index, BulkAction::Create, BulkAction::Update, BulkAction::Delete];
     let action = all.into_iter().find(|action| action.name() == name)?;
     read_object(value, members).ok()?;

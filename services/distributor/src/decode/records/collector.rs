@@ -15,6 +15,10 @@ use crate::pushed::{PushedEntry, PushedLabels, PushedPair, PushedStream, PushedT
 
 /// The label for Elasticsearch's index.
 const INDEX: &str = "index";
+/// The metadata for Elasticsearch's `_id`. It keeps equal documents with different ids distinct.
+pub(super) const DOCUMENT_ID: &str = "document_id";
+/// The metadata that keeps equal records of different requests distinct.
+pub(super) const PUSH_ID: &str = "push_id";
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct RecordContext<'c> {
@@ -94,7 +98,15 @@ impl<'c> Collector<'c> {
     pub(super) fn add(&mut self, row: Row, fields: &[Member<'_>], index: &str) -> Result<(), DecodeError> {
         self.allowance.take_one()?;
         let place = self.find_stream(fields, index)?;
-        let Row { time, line, metadata } = row;
+        let Row { time, line, mut metadata } = row;
+        // The time of arrival is unique already.
+        if let Some(id) = &self.context.options.push_id
+            && time.is_some()
+            && metadata.iter().all(|pair| pair.name != DOCUMENT_ID)
+        {
+            self.allowance.take_copies(1, 0)?;
+            metadata.push(PushedPair { name: Bytes::from_static(PUSH_ID.as_bytes()), value: id.clone() });
+        }
         let time = time.unwrap_or(PushedTime::MISSING);
         self.has_untimed |= time == PushedTime::MISSING;
         self.streams[place].entries.push(PushedEntry { time, line, metadata, record: self.records });

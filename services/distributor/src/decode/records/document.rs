@@ -13,13 +13,10 @@ use larch_ingest_rules::IngestRules;
 use larch_logql::normalized_name;
 use larch_types::quoted;
 
-use super::collector::{Collector, Row};
+use super::collector::{Collector, DOCUMENT_ID, PUSH_ID, Row};
 use super::object::{Member, find, text_of};
 use crate::decode::DecodeError;
 use crate::pushed::PushedPair;
-
-/// The metadata for Elasticsearch's `_id`. It keeps equal documents with different ids distinct.
-const DOCUMENT_ID: &str = "document_id";
 
 pub(super) struct Document<'d> {
     pub(super) text: &'d str,
@@ -72,6 +69,8 @@ fn split(
         return Ok(None);
     }
     collector.allowance.take(members.len() as u32)?;
+    let is_taken =
+        |name: &str| name == DOCUMENT_ID || (name == PUSH_ID && collector.context.options.push_id.is_some());
     let mut metadata = Vec::with_capacity(members.len());
     for member in members {
         let value = text_of(member.value);
@@ -80,7 +79,7 @@ fn split(
         if is_message || Some(member.name) == time_field || member.value == "null" || value.is_empty() {
             continue;
         }
-        let Some(name) = metadata_name(member.name).filter(|name| name != DOCUMENT_ID) else {
+        let Some(name) = metadata_name(member.name).filter(|name| !is_taken(name)) else {
             return Ok(None);
         };
         metadata.push(PushedPair { name: collector.share(name)?, value: collector.share(value)? });

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use jiff::tz::Offset;
 use larch_logql::normalized_name;
 use larch_types::quoted;
@@ -29,6 +30,8 @@ pub(crate) struct RecordOptions {
     pub(crate) index: String,
     /// The id of a single document in the path.
     pub(crate) id: String,
+    /// Set if equal records of different requests must stay apart.
+    pub(crate) push_id: Option<Bytes>,
     /// Shared by all requests.
     pub(crate) arrivals: Arc<ArrivalTimes>,
 }
