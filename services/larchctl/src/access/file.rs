@@ -9,6 +9,7 @@ use clap::Subcommand;
 use larch_access::{FirstFile, check_access_file, first_file, hash_password};
 use larch_runtime::Random;
 
+use super::print_key;
 use crate::failure::Failure;
 use crate::terminal::{note, print};
 
@@ -68,7 +69,7 @@ fn init(path: &Path) -> Result<(), Failure> {
     };
     let written = file.write_all(text.as_bytes()).and_then(|()| file.sync_all());
     let written = written.map_err(|error| Failure::write(path, error));
-    if let Err(failure) = written.and_then(|()| print(admin_key.reveal())) {
+    if let Err(failure) = written.and_then(|()| print_key(&admin_key)) {
         // Without its key, the file would only block the next try.
         drop(fs::remove_file(path));
         return Err(Failure::Command(failure.to_string()));
@@ -76,7 +77,7 @@ fn init(path: &Path) -> Result<(), Failure> {
     let path = path.display();
     note(format_args!(
         "Wrote {path}. Keep the admin key: the file has only its hash. Next:
-  larch -access.file={path}
+  larch -access.file={path}    # add -server.http-listen-address=0.0.0.0 for other machines
   export LARCH_TOKEN=KEY
   larchctl key create --tenant shop --role read,write"
     ));

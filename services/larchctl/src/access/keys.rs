@@ -6,11 +6,11 @@ use larch_client::{ClientError, Grant, ListedKey, NewKey};
 use larch_types::{ByteSize, Timestamp};
 use serde_json::{Value, json};
 
-use super::describe_grant;
+use super::{describe_grant, print_key};
 use crate::connect::ConnectArgs;
 use crate::failure::Failure;
 use crate::process::{block_on, now};
-use crate::terminal::{Cell, Format, Out, OutputArgs, Table, note, print};
+use crate::terminal::{Cell, Format, Out, OutputArgs, Table, note};
 use crate::times::{format_time, format_utc, parse_duration, parse_time};
 
 const ROLES: [&str; 6] = ["read", "write", "rules", "delete", "monitor", "admin"];
@@ -109,7 +109,7 @@ impl CreateArgs {
         };
         let created = self.server.connect()?.create_key(&new).await.map_err(creation_failure)?;
         note(format_args!("Created the key {}: {description}. It is shown only once.", created.id));
-        print(created.key.reveal())
+        print_key(&created.key)
     }
 }
 
