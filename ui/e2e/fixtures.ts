@@ -18,7 +18,7 @@ export const test = base.extend<{ server: Server; demo: Server }>({
     await use(server);
     await server.remove();
   },
-  demo: async ({ server }, use) => use(await server.start(["-demo"])),
+  demo: async ({ server }, use) => use(await server.start(["-demo", "-log.level=info"])),
   page: async ({ page }, use) => {
     const faults: string[] = [];
     page.on("pageerror", (error) => faults.push(error.stack ?? error.message));

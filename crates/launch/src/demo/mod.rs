@@ -84,6 +84,8 @@ pub(crate) fn prepare(arguments: &mut Arguments) -> Result<TempDir, String> {
     let parent = std::env::temp_dir().canonicalize().map_err(failed)?;
     let directory = tempfile::Builder::new().prefix("larch-demo-").tempdir_in(parent).map_err(failed)?;
     arguments.settings.insert(0, ("ruler.alert-history".to_owned(), "true".to_owned()));
+    // Each query and each evaluation of a rule logs a line, which would push the invitation off the screen.
+    arguments.settings.insert(0, ("log.level".to_owned(), "warn".to_owned()));
     arguments.settings.push(("common.path-prefix".to_owned(), directory.path().display().to_string()));
     Ok(directory)
 }
