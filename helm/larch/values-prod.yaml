@@ -1,4 +1,5 @@
-# Three zones and up to 50 MB/s of logs.
+# Three zones. Each tenant may push 4 MB/s until you raise ingestion_rate_mb. Keep it well below 1 TB a day, where everyday
+# queries fail: see "Sizes" in docs/install.md.
 mode: cluster
 tenants: true
 access: { secret: larch-access } # docs/install.md creates it under "Require keys"
@@ -33,6 +34,6 @@ roles:
     resources: { requests: { cpu: "1", memory: 2Gi }, limits: { memory: 2Gi } }
   index-gateway:
     replicas: 3
-  # A merge uses one core, and a line is merged up to twice. With one core, the compactor can fall behind at 50 MB/s.
+  # A merge uses one core, and a line is merged up to twice. One core merges about 25 MB/s of pushes.
   compactor:
     resources: { requests: { cpu: "2", memory: 1Gi }, limits: { memory: 2Gi } }

@@ -1,4 +1,4 @@
-# The shape of production with the smallest number of pods. Fits 5 MB/s of logs.
+# The shape of production with the smallest number of pods. Each tenant may push 4 MB/s.
 mode: cluster
 tenants: true
 access: { secret: larch-access } # docs/install.md creates it under "Require keys"
