@@ -11,6 +11,7 @@ use bytes::Bytes;
 use http::request::Parts;
 use http::{HeaderMap, Request};
 use larch_api::{Tenancy, TenantAccess};
+use larch_limits::LimitsSettings;
 use larch_proto::{AccessPolicy, AppendRequest, AppendStream};
 use larch_role::{Host, TenantLimits};
 use larch_rpc::CallContext;
@@ -37,7 +38,7 @@ use crate::metrics::{Account, Metrics, Reason, Volume, show_ingesters};
 use crate::outcome::{PushOutcome, Receipt};
 use crate::oversize::{self, Oversize};
 use crate::push_log::{agent_address, log_push, needs_address};
-use crate::rate::{Demand, RateExceeded, RateLimiter, demands};
+use crate::rate::{Demand, RateExceeded, RateLimiter};
 use crate::send::{Origin, SendResult, Sender};
 use crate::settings::DistributorSettings;
 use crate::stamp::Stamps;
@@ -474,4 +475,25 @@ impl Distributor {
 /// Returns true for errors that operators should look at.
 fn is_failure(error: &PushError) -> bool {
     error.kind().http() >= 500 && !matches!(error, PushError::Busy | PushError::BodyLate)
+}
+
+/// Returns the bytes for the tenant's rate limit and for each policy with its own limit.
+fn demands(limits: &LimitsSettings, accepted: &[AcceptedVolume], may_overdraw: bool) -> Vec<Demand> {
+    let mut demands: Vec<Demand> = Vec::new();
+    for accepted in accepted {
+        let has_own_rate = |policy: &&str| {
+            let own = limits.policy_override_limits.get(*policy);
+            own.is_some_and(|own| own.ingestion_rate_mb > 0.0)
+        };
+        let policy = accepted.policy.as_deref().filter(has_own_rate);
+        let (lines, bytes) = (accepted.volume.rows, accepted.rate_bytes());
+        match demands.iter_mut().find(|demand| demand.policy.as_deref() == policy) {
+            Some(demand) => {
+                demand.lines += lines;
+                demand.bytes += bytes;
+            }
+            None => demands.push(Demand { policy: policy.map(Into::into), lines, bytes, may_overdraw }),
+        }
+    }
+    demands
 }

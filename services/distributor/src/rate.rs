@@ -9,7 +9,6 @@ use larch_membership::{Members, ServiceKind};
 use larch_types::{Monotonic, TenantId};
 use parking_lot::Mutex;
 
-use crate::check::AcceptedVolume;
 use crate::import::ImportRefusal;
 use crate::oversize::{self, Oversize};
 
@@ -151,31 +150,6 @@ impl RateLimiter {
         let burst = or(own.map(|own| own.ingestion_burst_size_mb), limits.ingestion_burst_size_mb);
         if rate > 0.0 { (rate * BYTES_PER_MB * share, (burst * BYTES_PER_MB) as u64) } else { (0.0, 0) }
     }
-}
-
-/// Returns the bytes for the tenant's rate limit and for each policy with its own limit.
-pub(crate) fn demands(
-    limits: &LimitsSettings,
-    accepted: &[AcceptedVolume],
-    may_overdraw: bool,
-) -> Vec<Demand> {
-    let mut demands: Vec<Demand> = Vec::new();
-    for accepted in accepted {
-        let has_own_rate = |policy: &&str| {
-            let own = limits.policy_override_limits.get(*policy);
-            own.is_some_and(|own| own.ingestion_rate_mb > 0.0)
-        };
-        let policy = accepted.policy.as_deref().filter(has_own_rate);
-        let (lines, bytes) = (accepted.volume.rows, accepted.rate_bytes());
-        match demands.iter_mut().find(|demand| demand.policy.as_deref() == policy) {
-            Some(demand) => {
-                demand.lines += lines;
-                demand.bytes += bytes;
-            }
-            None => demands.push(Demand { policy: policy.map(Into::into), lines, bytes, may_overdraw }),
-        }
-    }
-    demands
 }
 
 /// Returns the bucket, updated to the current limits.

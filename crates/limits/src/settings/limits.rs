@@ -7,7 +7,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     AlertmanagerSettings, BlockedQuery, BlockedUntil, DeletionMode, GenericFields, IngestRule, LabelRules,
-    OtlpLimits, PolicyLimits, PriorityStream, RemoteWriteSettings, ShardStreamsSettings, StreamRetention,
+    OtlpLimits, PolicyLimits, PriorityStream, RemoteWriteSettings, ShardStreamsSettings, StreamRate,
+    StreamRetention,
 };
 
 /// The limits of a tenant. `0` means no limit unless a field says otherwise.
@@ -259,6 +260,20 @@ const LEVEL_FIELDS: [&str; 14] = [
 ];
 
 const PATTERN_FIELDS: [&str; 6] = ["log", "message", "msg", "msg_", "_msg", "content"];
+
+impl LimitsSettings {
+    /// A policy's own limits take the place of the tenant's where they are set.
+    pub fn stream_rate(&self, policy: &str) -> StreamRate {
+        let own = self.policy_override_limits.get(policy);
+        let or = |own: Option<ByteSize>, tenants: ByteSize| {
+            own.filter(|own| own.as_u64() > 0).unwrap_or(tenants).as_u64()
+        };
+        StreamRate {
+            rate: or(own.map(|own| own.per_stream_rate_limit), self.per_stream_rate_limit),
+            burst: or(own.map(|own| own.per_stream_rate_limit_burst), self.per_stream_rate_limit_burst),
+        }
+    }
+}
 
 impl Default for LimitsSettings {
     fn default() -> Self {

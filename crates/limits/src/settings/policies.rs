@@ -6,7 +6,7 @@ use std::str::FromStr;
 use larch_types::{ByteSize, InvalidTimestamp, Timestamp};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::{LimitsSettings, ShardStreamsSettings};
+use super::ShardStreamsSettings;
 
 /// Selects the streams of a policy. If several policies match, the highest priority wins.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -45,20 +45,6 @@ pub struct StreamRate {
     /// Bytes a second; 0 means no limit.
     pub rate: u64,
     pub burst: u64,
-}
-
-impl LimitsSettings {
-    /// A policy's own limits take the place of the tenant's where they are set.
-    pub fn stream_rate(&self, policy: &str) -> StreamRate {
-        let own = self.policy_override_limits.get(policy);
-        let or = |own: Option<ByteSize>, tenants: ByteSize| {
-            own.filter(|own| own.as_u64() > 0).unwrap_or(tenants).as_u64()
-        };
-        StreamRate {
-            rate: or(own.map(|own| own.per_stream_rate_limit), self.per_stream_rate_limit),
-            burst: or(own.map(|own| own.per_stream_rate_limit_burst), self.per_stream_rate_limit_burst),
-        }
-    }
 }
 
 /// End of a block, in RFC 3339; `0` means not blocked.
