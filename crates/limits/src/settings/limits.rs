@@ -7,7 +7,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     AlertmanagerSettings, BlockedQuery, BlockedUntil, DeletionMode, GenericFields, IngestRule, LabelRules,
-    OtlpLimits, PolicyLimits, PriorityStream, RemoteWriteSettings, ShardStreamsSettings, StreamRetention,
+    OtlpLimits, PolicyLimits, PriorityStream, RemoteWriteSettings, ShardStreamsSettings, StreamRate,
+    StreamRetention,
 };
 
 /// The limits of a tenant. `0` means no limit unless a field says otherwise.
@@ -18,7 +19,7 @@ pub struct LimitsSettings {
     pub ingestion_rate_strategy: RateStrategy,
     /// Ingestion rate in MB per second, including structured metadata; 0 refuses everything.
     pub ingestion_rate_mb: f64,
-    /// Burst in MB per distributor. No push may be larger.
+    /// Burst in MB per distributor. No push in Loki's format may be larger.
     pub ingestion_burst_size_mb: f64,
     /// Maximum length of a label name, in bytes.
     pub max_label_name_length: u32,
@@ -40,6 +41,8 @@ pub struct LimitsSettings {
     pub max_line_size_truncate_identifier: String,
     /// Adds a nanosecond to a line with the same timestamp as the line before it.
     pub increment_duplicate_timestamp: bool,
+    /// Keeps equal records of different requests from Elasticsearch's and Seq's clients and as lines. Retries then double them.
+    pub keep_equal_records: bool,
     /// Accepts structured metadata.
     pub allow_structured_metadata: bool,
     /// Maximum size of a line's structured metadata.
@@ -258,6 +261,20 @@ const LEVEL_FIELDS: [&str; 14] = [
 
 const PATTERN_FIELDS: [&str; 6] = ["log", "message", "msg", "msg_", "_msg", "content"];
 
+impl LimitsSettings {
+    /// A policy's own limits take the place of the tenant's where they are set.
+    pub fn stream_rate(&self, policy: &str) -> StreamRate {
+        let own = self.policy_override_limits.get(policy);
+        let or = |own: Option<ByteSize>, tenants: ByteSize| {
+            own.filter(|own| own.as_u64() > 0).unwrap_or(tenants).as_u64()
+        };
+        StreamRate {
+            rate: or(own.map(|own| own.per_stream_rate_limit), self.per_stream_rate_limit),
+            burst: or(own.map(|own| own.per_stream_rate_limit_burst), self.per_stream_rate_limit_burst),
+        }
+    }
+}
+
 impl Default for LimitsSettings {
     fn default() -> Self {
         Self {
@@ -274,6 +291,7 @@ impl Default for LimitsSettings {
             max_line_size_truncate: false,
             max_line_size_truncate_identifier: String::new(),
             increment_duplicate_timestamp: false,
+            keep_equal_records: false,
             allow_structured_metadata: true,
             max_structured_metadata_size: ByteSize::kib(64),
             max_structured_metadata_entries_count: 128,

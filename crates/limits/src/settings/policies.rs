@@ -39,6 +39,14 @@ pub struct PolicyLimits {
     pub shard_streams: Option<ShardStreamsSettings>,
 }
 
+/// The rate limit of one write shard of a stream.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct StreamRate {
+    /// Bytes a second; 0 means no limit.
+    pub rate: u64,
+    pub burst: u64,
+}
+
 /// End of a block, in RFC 3339; `0` means not blocked.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct BlockedUntil(Option<Timestamp>);
