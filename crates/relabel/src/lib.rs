@@ -46,6 +46,11 @@ impl Relabeling {
         self.try_apply(labels).ok()
     }
 
+    /// Whether a step may use the value of this label.
+    pub fn reads(&self, name: &str) -> bool {
+        self.0.iter().any(|step| step.reads(name))
+    }
+
     /// The error is the index of the step that drops the labels.
     pub fn try_apply(&self, mut labels: LabelTexts) -> Result<LabelTexts, usize> {
         for (index, step) in self.0.iter().enumerate() {
@@ -122,6 +127,16 @@ impl Step {
         true
     }
 
+    fn reads(&self, name: &str) -> bool {
+        let settings = &self.settings;
+        let is_implied = match settings.action {
+            RelabelAction::LabelMap => self.matches(name),
+            RelabelAction::KeepEqual | RelabelAction::DropEqual => settings.target_label == name,
+            _ => false,
+        };
+        is_implied || settings.source_labels.iter().any(|source| source == name)
+    }
+
     fn matches(&self, text: &str) -> bool {
         self.regex.matcher.is_match(text.as_bytes())
     }
@@ -158,6 +173,27 @@ mod tests {
         let shard = RelabelSettings { action: RelabelAction::HashMod, target_label: "a".into(), ..replace };
         assert_eq!(shard.check(), Err(InvalidRelabeling::Missing("modulus")));
         assert_eq!(RelabelSettings { modulus: 2, ..shard }.check(), Ok(()));
+    }
+
+    #[test]
+    fn knows_the_labels_that_it_reads() {
+        let compare = RelabelSettings {
+            action: RelabelAction::DropEqual,
+            source_labels: vec!["a".into()],
+            target_label: "b".into(),
+            ..RelabelSettings::default()
+        };
+        let map = RelabelSettings {
+            action: RelabelAction::LabelMap,
+            regex: "c_(.+)".into(),
+            ..RelabelSettings::default()
+        };
+        let write = RelabelSettings { target_label: "d".into(), ..RelabelSettings::default() };
+        let steps = Relabeling::new(&[compare, map, write]).unwrap();
+        assert_eq!(
+            ["a", "b", "c_1", "c_", "d"].map(|name| steps.reads(name)),
+            [true, true, true, false, false]
+        );
     }
 
     #[test]

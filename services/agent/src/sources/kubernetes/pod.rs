@@ -5,13 +5,29 @@ use std::borrow::Cow;
 use k8s_openapi::NamespaceResourceScope;
 use kube::Resource;
 use kube::api::ObjectMeta;
+use larch_relabel::Relabeling;
 use serde::Deserialize;
 
 use crate::intake::LabelMap;
-use crate::sources::lines::{label_name, set};
+use crate::sources::lines::{OVERHEAD_BYTES, label_name, set};
 
 /// A copy of the whole manifest, which no rule needs.
 const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
+
+/// Bounds the labels of all targets of one pod. It is enough for about 150 containers.
+pub(super) const MAX_POD_BYTES: usize = 512 << 10;
+
+/// Up to this size, the targets of a pod also have the labels and annotations that no rule reads, for
+/// `/service-discovery`. A usual container needs 5 KiB.
+const SMALL_POD_BYTES: usize = 32 << 10;
+
+/// The labels in which the targets of one container differ.
+const PORT_LABELS: [&str; 4] = [
+    "__address__",
+    "__meta_kubernetes_pod_container_port_name",
+    "__meta_kubernetes_pod_container_port_number",
+    "__meta_kubernetes_pod_container_port_protocol",
+];
 
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
@@ -76,33 +92,67 @@ struct ContainerStatus {
 }
 
 impl Pod {
-    /// One target for each port of each container, or for the container if it has none. Unlike in Prometheus, a pod
-    /// needs no address: that of a short job may never be reported.
-    pub(super) fn targets(&self, log_directory: &str) -> Vec<LabelMap> {
-        let (common, spec, status) = (self.labels(), &self.spec, &self.status);
+    /// One target for each container, or for each of its ports if a rule reads these. Unlike in Prometheus, a pod needs no
+    /// address: that of a short job may never be reported.
+    ///
+    /// Returns `None` if the targets exceed [`MAX_POD_BYTES`].
+    pub(super) fn targets(&self, log_directory: &str, rules: &Relabeling) -> Option<Vec<LabelMap>> {
+        let max_ports = if PORT_LABELS.iter().any(|name| rules.reads(name)) { usize::MAX } else { 1 };
+        let copies: usize =
+            self.containers().map(|(container, _)| container.ports.len().clamp(1, max_ports)).sum();
+        let is_small = self.pair_bytes().saturating_mul(copies) <= SMALL_POD_BYTES;
+        let common = self.labels(|name| is_small || rules.reads(name));
         let folder = format!("{log_directory}/{}", self.folder_name());
         let mut targets = Vec::new();
-        let groups =
-            [(&spec.containers, false), (&spec.init_containers, true), (&spec.ephemeral_containers, false)];
-        for (containers, is_init) in groups {
-            for container in containers {
-                let mut labels = common.clone();
-                let mut statuses = status.container_statuses.iter().chain(&status.init_container_statuses);
-                let id =
-                    statuses.find(|status| status.name == container.name).map_or("", |status| &status.id);
-                set(&mut labels, "__path__", &format!("{folder}/{}/*.log", container.name));
-                set_meta(&mut labels, "container_name", &container.name);
-                set_meta(&mut labels, "container_image", &container.image);
-                set_meta(&mut labels, "container_id", id);
-                set_meta(&mut labels, "container_init", &is_init.to_string());
-                targets
-                    .extend(container.ports.iter().map(|port| port.describe(labels.clone(), &status.pod_ip)));
-                if container.ports.is_empty() {
-                    targets.push(labels);
-                }
+        let mut room = MAX_POD_BYTES;
+        for (container, is_init) in self.containers() {
+            let mut labels = common.clone();
+            set(&mut labels, "__path__", &format!("{folder}/{}/*.log", container.name));
+            set_meta(&mut labels, "container_name", &container.name);
+            set_meta(&mut labels, "container_image", &container.image);
+            set_meta(&mut labels, "container_id", self.container_id(&container.name));
+            set_meta(&mut labels, "container_init", &is_init.to_string());
+            let bytes: usize =
+                labels.iter().map(|(name, value)| OVERHEAD_BYTES + name.len() + value.len()).sum();
+            room = room.checked_sub(bytes.saturating_mul(container.ports.len().clamp(1, max_ports)))?;
+            for port in container.ports.iter().take(max_ports) {
+                targets.push(port.describe(labels.clone(), &self.status.pod_ip));
+            }
+            if container.ports.is_empty() {
+                targets.push(labels);
             }
         }
-        targets
+        Some(targets)
+    }
+
+    /// Each with whether it is an init container.
+    fn containers(&self) -> impl Iterator<Item = (&Container, bool)> {
+        let spec = &self.spec;
+        let groups =
+            [(&spec.containers, false), (&spec.init_containers, true), (&spec.ephemeral_containers, false)];
+        groups.into_iter().flat_map(|(all, is_init)| all.iter().map(move |container| (container, is_init)))
+    }
+
+    fn statuses(&self) -> impl Iterator<Item = &ContainerStatus> {
+        self.status.container_statuses.iter().chain(&self.status.init_container_statuses)
+    }
+
+    fn container_id(&self, name: &str) -> &str {
+        self.statuses().find(|status| status.name == name).map_or("", |status| &status.id)
+    }
+
+    /// Labels and annotations, each with the word for its kind.
+    fn pairs(&self) -> impl Iterator<Item = (&str, &String, &String)> {
+        let kinds = [("label", &self.metadata.labels), ("annotation", &self.metadata.annotations)];
+        let all = kinds
+            .into_iter()
+            .flat_map(|(kind, pairs)| pairs.iter().flatten().map(move |(name, value)| (kind, name, value)));
+        all.filter(|(_, name, _)| *name != LAST_APPLIED)
+    }
+
+    /// Each pair becomes two labels.
+    fn pair_bytes(&self) -> usize {
+        self.pairs().map(|(_, name, value)| 2 * (OVERHEAD_BYTES + name.len()) + value.len()).sum()
     }
 
     /// `NAMESPACE_NAME_UID`. For a static pod, the kubelet uses the hash of its manifest, not the uid of its mirror.
@@ -115,7 +165,8 @@ impl Pod {
         parts.map(|part| part.map_or("", String::as_str)).join("_")
     }
 
-    fn labels(&self) -> LabelMap {
+    /// `is_wanted` selects among those for labels and annotations.
+    fn labels(&self, is_wanted: impl Fn(&str) -> bool) -> LabelMap {
         let (meta, status, mut labels) = (&self.metadata, &self.status, LabelMap::new());
         set(&mut labels, "__address__", &status.pod_ip);
         set(&mut labels, "__host__", &self.spec.node_name);
@@ -135,10 +186,12 @@ impl Pod {
         ] {
             set_meta(&mut labels, name, value);
         }
-        for (kind, pairs) in [("label", &meta.labels), ("annotation", &meta.annotations)] {
-            for (name, value) in pairs.iter().flatten().filter(|(name, _)| *name != LAST_APPLIED) {
-                set_meta(&mut labels, &format!("{kind}_{}", label_name(name)), value);
-                set_meta(&mut labels, &format!("{kind}present_{}", label_name(name)), "true");
+        for (kind, name, value) in self.pairs() {
+            for (suffix, value) in [("", value.as_str()), ("present", "true")] {
+                let name = format!("__meta_kubernetes_pod_{kind}{suffix}_{}", label_name(name));
+                if is_wanted(&name) {
+                    set(&mut labels, name, value);
+                }
             }
         }
         labels

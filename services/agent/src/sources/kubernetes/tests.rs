@@ -8,6 +8,7 @@ use axum::extract::{Query, State};
 use axum::routing::get;
 use futures_util::{StreamExt, stream};
 use http::{StatusCode, Uri};
+use larch_relabel::Relabeling;
 use serde_json::{Value, json};
 use tokio::sync::watch::{Receiver, Sender};
 
@@ -137,6 +138,40 @@ async fn pods_that_selectors_hide_are_not_held_for_ever() {
     assert_eq!(cluster.borrow().last_list, asked);
 }
 
+fn with_many_ports(mut pod: Value) -> Value {
+    pod["spec"]["containers"][0]["ports"] = (1..=1000).map(|port| json!({"containerPort": port})).collect();
+    pod
+}
+
+#[tokio::test]
+async fn a_large_pod_keeps_only_the_labels_that_rules_read() {
+    let mut large = [with_many_ports(pod("a", "secret")), with_many_ports(pod("b", "web"))];
+    for pod in &mut large {
+        pod["metadata"]["annotations"] = json!({"note": "x".repeat(250_000)});
+    }
+    let too_large = pod("c", &"x".repeat(pod::MAX_POD_BYTES));
+    let pods = large.into_iter().chain([too_large]).collect();
+    let (harness, _cluster) = watch(Cluster { pods, ..Cluster::default() }, "").await;
+    let known = r#"shop_b_b-id/main/*.log {app="web"}, dropped shop_a_a-id/main/*.log, held */*/*.log"#;
+    until_published(&harness, known).await;
+    assert!(format!("{:?}", harness.job.board.states()).len() < 10_000);
+    assert_eq!(harness.metric("pod_too_large"), 1);
+}
+
+#[tokio::test]
+async fn each_port_has_a_target_if_a_rule_reads_ports() {
+    let rules = "[{source_labels: [__meta_kubernetes_pod_container_port_number], regex: '2', action: keep}]";
+    let harness = Harness::new(rules);
+    let count = |pod: Value| {
+        let pod: pod::Pod = serde_json::from_value(pod).unwrap();
+        pod.targets("/pods", &harness.job.relabeling).map(|targets| targets.len())
+    };
+    let mut small = pod("a", "web");
+    small["spec"]["containers"][0]["ports"] = json!([{"containerPort": 1}, {"containerPort": 2}]);
+    assert_eq!(count(small), Some(2));
+    assert_eq!(count(with_many_ports(pod("a", "web"))), None);
+}
+
 #[tokio::test]
 async fn without_the_api_the_labels_come_from_the_path() {
     let harness = Harness::new("[{action: labelmap, regex: '__meta_kubernetes_(?:pod_)?(.+)'}]");
@@ -158,7 +193,10 @@ fn an_annotation_cannot_name_the_files_of_other_pods() {
     let mut hostile = pod("a", "web");
     hostile["metadata"]["annotations"] = json!({"kubernetes.io/config.mirror": "*/../bank_*"});
     let hostile: pod::Pod = serde_json::from_value(hostile).unwrap();
-    assert_eq!(hostile.targets("/pods")[0]["__path__"], "/pods/shop_a_a-id/main/*.log");
+    assert_eq!(
+        hostile.targets("/pods", &Relabeling::default()).unwrap()[0]["__path__"],
+        "/pods/shop_a_a-id/main/*.log"
+    );
 }
 
 #[test]
@@ -173,7 +211,7 @@ fn a_static_pod_has_all_labels_and_the_folder_of_its_hash() {
             "conditions": [{"type": "Ready", "status": "True"}], "containerStatuses": [{"name": "db", "containerID": "c"}]},
     }))
     .unwrap();
-    let targets = pod.targets("/pods");
+    let targets = pod.targets("/pods", &Relabeling::default()).unwrap();
     assert_eq!(targets[1]["__meta_kubernetes_pod_container_init"], "true");
     expect_test::expect![[r#"
         {

@@ -11,8 +11,9 @@ use kube::Api;
 use kube::runtime::WatchStreamExt;
 use kube::runtime::watcher::{self, Event};
 use tokio::time::{Instant, timeout};
+use tracing::warn;
 
-use super::pod::Pod;
+use super::pod::{MAX_POD_BYTES, Pod};
 use crate::intake::{Discovered, Job, LabelMap, Stopped, TargetKind};
 use crate::sources::lines::{errors, report};
 
@@ -65,7 +66,7 @@ impl Watch {
             for event in timeout(TICK, events.next()).await.ok().flatten().unwrap_or_default() {
                 is_current = matches!(event, Ok(Event::InitDone | Event::Apply(_) | Event::Delete(_)));
                 match event {
-                    Ok(event) => pods.apply(event, &self.log_directory),
+                    Ok(event) => pods.apply(event, |pod| self.targets_of(pod, &job)),
                     // Watches expire routinely, and a new list follows.
                     Err(watcher::Error::WatchError(status)) if status.code == 410 => {}
                     Err(error) => {
@@ -82,11 +83,27 @@ impl Watch {
             }
         }
     }
+
+    /// A pod without targets is like an unknown one: its files are held, and count as lost when they are deleted.
+    fn targets_of(&self, pod: &Pod, job: &Job) -> Vec<LabelMap> {
+        pod.targets(&self.log_directory, &job.relabeling).unwrap_or_else(|| {
+            errors(job, "kubernetes", "pod_too_large").inc();
+            warn!(
+                job = &*job.name,
+                namespace = pod.metadata.namespace.as_deref(),
+                pod = pod.metadata.name.as_deref(),
+                "the pod is not read, because the labels of its targets exceed {} KiB: let relabel_configs read fewer \
+                 labels, annotations or ports",
+                MAX_POD_BYTES >> 10
+            );
+            Vec::new()
+        })
+    }
 }
 
 impl Pods {
-    fn apply(&mut self, event: Event<Pod>, log_directory: &str) {
-        let entry = |pod: Pod| (pod.metadata.uid.clone().unwrap_or_default(), pod.targets(log_directory));
+    fn apply(&mut self, event: Event<Pod>, targets_of: impl Fn(&Pod) -> Vec<LabelMap>) {
+        let entry = |pod: Pod| (pod.metadata.uid.clone().unwrap_or_default(), targets_of(&pod));
         match event {
             Event::Init => self.listed.clear(),
             Event::InitApply(pod) => self.listed.extend([entry(pod)]),
