@@ -61,7 +61,15 @@ containers:
   - name: agent
     {{- include "larch.containerBasics" . | nindent 4 }}
     command: [larch-agent]
-    args: [--config.file=/etc/larch-agent/config.yaml, --state-dir=/var/lib/larch-agent{{ if $agent.pods }}, --kubernetes{{ end }}]
+    args:
+      - --config.file=/etc/larch-agent/config.yaml
+      - --state-dir=/var/lib/larch-agent
+      {{- if $agent.pods }}
+      - --kubernetes
+      {{- end }}
+      {{- if $agent.leanLabels }}
+      - --lean-labels
+      {{- end }}
     env:
       - { name: HOSTNAME, valueFrom: { fieldRef: { fieldPath: spec.nodeName } } }
       {{- range $agent.env }}

@@ -6,6 +6,8 @@
   "common" (dict "path_prefix" "/var/larch" "replication_factor" (include "larch.factor" . | int))
   "runtime_config" (dict "file" "/etc/larch/overrides.yaml")
 -}}
+{{- /* Each container has up to two streams. This fits 6,000 pods with two containers, all replaced within half an hour. */}}
+{{- $_ := set $chosen "limits_config" (dict "max_global_streams_per_user" 50000) -}}
 {{- with include "larch.memoryLimit" (list . "ingester") -}}
 {{- $_ := set $chosen "ingester" (dict "wal" (dict "replay_memory_ceiling" (printf "%dMB" (div . 2)))) -}}
 {{- end -}}

@@ -17,6 +17,9 @@
 {{- if not (or $agent.pods $agent.otlp $config.scrape_configs) }}
 {{- fail "\n\nagent.pods is false, so the agent has nothing to read. Add agent.config.scrape_configs, or set agent.enabled=false." }}
 {{- end }}
+{{- if and $agent.leanLabels (not $agent.pods) }}
+{{- fail "\n\nagent.leanLabels has no effect with agent.pods=false. Remove it." }}
+{{- end }}
 {{- if ne (dig "server" "http_listen_port" 9080 $config | int) 9080 }}
 {{- fail "\n\nagent.config.server.http_listen_port: probes and Prometheus call port 9080. Remove the setting." }}
 {{- end }}

@@ -41,6 +41,7 @@ agent:
   tenant: nodes
   labels: { cluster: east }
   caSecret: authority
+  leanLabels: true
   otlp: true
   env: [{ name: SITE, value: east }]
   config:

@@ -20,6 +20,7 @@ const SWITCHES: &[&str] = &[
     "help",
     "journal",
     "kubernetes",
+    "lean-labels",
     "once",
     "print-config-stderr",
     "server.disable",
@@ -148,11 +149,15 @@ impl Flags {
     }
 
     fn add_jobs(&self, settings: &mut Settings) -> Result<(), String> {
+        if self.is_set("lean-labels") && !self.is_set("kubernetes") {
+            return Err("--lean-labels has no effect without --kubernetes: remove it".to_owned());
+        }
         let docker = self.variable("DOCKER_HOST").unwrap_or("unix:///var/run/docker.sock");
         let jobs = [
             (!self.words.is_empty()).then(|| ("the paths", self.files_recipe())),
             self.is_set("docker").then(|| ("--docker", docker_recipe(docker))),
-            self.is_set("kubernetes").then(|| ("--kubernetes", kubernetes_recipe())),
+            self.is_set("kubernetes")
+                .then(|| ("--kubernetes", kubernetes_recipe(self.is_set("lean-labels")))),
             self.is_set("journal").then(|| ("--journal", journal_recipe())),
         ];
         for (flag, text) in jobs.into_iter().flatten() {
@@ -331,6 +336,7 @@ mod tests {
             ("a.log --label a-b=1", "invalid label"),
             ("a.log --url ftp://a", "invalid server: url"),
             ("a.log --listen a", "invalid port"),
+            ("--docker --lean-labels", "--lean-labels has no effect"),
             ("--docker=host", "--docker is a switch"),
         ];
         for (line, start) in cases {

@@ -30,8 +30,8 @@ async fn containers_are_named_after_their_service() {
     "#]].assert_eq(&recorder.rows(2, folder.path()).await);
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn pods_of_one_workload_share_a_stream() {
+/// The rows of pods with all kinds of owners. `--kubernetes` itself would read the folder of the real kubelet.
+async fn rows_of_pods(recipe: &str) -> String {
     let (temporary, recorder) = (tempfile::tempdir().unwrap(), Recorder::start().await);
     let folder = temporary.path();
     let owned_by = |kind, name| json!({"ownerReferences": [{"apiVersion": "v1", "kind": kind, "name": name, "uid": "0", "controller": true}]});
@@ -51,13 +51,29 @@ async fn pods_of_one_workload_share_a_stream() {
         pods.push(metadata);
     }
     start_kubernetes(folder, &pods).await;
-    // The recipe itself, because `--kubernetes` reads the folder of the real kubelet.
-    let recipe = include_str!("../../src/sources/recipes/kubernetes.yaml")
-        .replace("role: pod", &format!("{{role: pod, log_directory: {}/pods}}", folder.display()));
+    let recipe =
+        recipe.replace("role: pod", &format!("{{role: pod, log_directory: {}/pods}}", folder.display()));
     write(folder, "agent.yaml", &format!("scrape_configs:\n- {}", recipe.replace('\n', "\n  ")));
     let mut command = agent(folder);
     command.args(["-config.file=agent.yaml", "--url", &format!("http://{}", recorder.address)]);
     let _process = ServerProcess::start(command);
+    recorder.rows(6, folder).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn pods_have_the_labels_of_promtails_chart() {
+    expect![[r#"
+        {app="bare", container="main", job="shop/bare", namespace="shop", node_name="node-1", pod="bare", service_name="main", stream="stdout"} 2026-03-04T05:06:08.1Z "ready"
+        {app="db", container="main", job="shop/db", namespace="shop", node_name="node-1", pod="db-0", service_name="db", stream="stdout"} 2026-03-04T05:06:08.1Z "ready"
+        {app="prune", container="main", job="shop/prune", namespace="shop", node_name="node-1", pod="prune-29543210-c", service_name="prune", stream="stdout"} 2026-03-04T05:06:08.1Z "ready"
+        {app="till", container="main", job="shop/till", namespace="shop", node_name="node-1", pod="named", service_name="till", stream="stdout"} 2026-03-04T05:06:08.1Z "ready"
+        {app="web", container="main", job="shop/web", namespace="shop", node_name="node-1", pod="web-5d9c-a", service_name="web", stream="stdout"} 2026-03-04T05:06:08.1Z "ready"
+        {app="web", container="main", job="shop/web", namespace="shop", node_name="node-1", pod="web-77fb-b", service_name="web", stream="stdout"} 2026-03-04T05:06:08.1Z "ready"
+    "#]].assert_eq(&rows_of_pods(include_str!("../../src/sources/recipes/kubernetes.yaml")).await);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn with_lean_labels_pods_of_one_workload_share_a_stream() {
     expect![[r#"
         {container="main", job="shop/db", namespace="shop", service_name="db", stream="stdout"} node=node-1 pod=db-0 2026-03-04T05:06:08.1Z "ready"
         {container="main", job="shop/main", namespace="shop", service_name="main", stream="stdout"} node=node-1 pod=bare 2026-03-04T05:06:08.1Z "ready"
@@ -65,7 +81,7 @@ async fn pods_of_one_workload_share_a_stream() {
         {container="main", job="shop/till", namespace="shop", service_name="till", stream="stdout"} node=node-1 pod=named 2026-03-04T05:06:08.1Z "ready"
         {container="main", job="shop/web", namespace="shop", service_name="web", stream="stdout"} node=node-1 pod=web-5d9c-a 2026-03-04T05:06:08.1Z "ready"
         {container="main", job="shop/web", namespace="shop", service_name="web", stream="stdout"} node=node-1 pod=web-77fb-b 2026-03-04T05:06:08.1Z "ready"
-    "#]].assert_eq(&recorder.rows(6, folder).await);
+    "#]].assert_eq(&rows_of_pods(include_str!("../../src/sources/recipes/kubernetes-lean.yaml")).await);
 }
 
 #[test]

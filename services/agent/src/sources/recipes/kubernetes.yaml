@@ -6,7 +6,7 @@ relabel_configs:
   - {target_label: namespace, source_labels: [__meta_kubernetes_namespace]}
   - {target_label: container, source_labels: [__meta_kubernetes_pod_container_name]}
   - {target_label: pod, source_labels: [__meta_kubernetes_pod_name]}
-  - {target_label: node, source_labels: [__meta_kubernetes_pod_node_name]}
+  - {target_label: node_name, source_labels: [__meta_kubernetes_pod_node_name]}
   # The workload, without the suffix that changes with each rollout or run. The names of other owners may be random.
   - target_label: __workload
     source_labels: [__meta_kubernetes_pod_controller_kind, __meta_kubernetes_pod_controller_name]
@@ -20,9 +20,17 @@ relabel_configs:
       - __workload
       - container
     regex: ";*([^;]+).*"
-  - {target_label: job, source_labels: [namespace, service_name], separator: /}
+  # With the fallbacks of Promtail's chart, so that its dashboards work.
+  - target_label: app
+    source_labels:
+      - __meta_kubernetes_pod_label_app_kubernetes_io_name
+      - __meta_kubernetes_pod_label_app
+      - __workload
+      - __meta_kubernetes_pod_controller_name
+      - pod
+    regex: ";*([^;]+).*"
+  - {target_label: job, source_labels: [namespace, app], separator: /}
 pipeline_stages:
-  # These change with every pod, and would give each a stream of its own.
-  - structured_metadata: {pod: pod, node: node}
+  # It changes with each restart of a container.
   - labeldrop: [filename]
 join_stack_traces: true

@@ -5,8 +5,8 @@ pub(crate) fn docker_recipe(host: &str) -> String {
     include_str!("docker.yaml").replace("DOCKER_HOST", &serde_json::Value::from(host).to_string())
 }
 
-pub(crate) fn kubernetes_recipe() -> String {
-    include_str!("kubernetes.yaml").to_owned()
+pub(crate) fn kubernetes_recipe(is_lean: bool) -> String {
+    if is_lean { include_str!("kubernetes-lean.yaml") } else { include_str!("kubernetes.yaml") }.to_owned()
 }
 
 pub(crate) fn journal_recipe() -> String {
