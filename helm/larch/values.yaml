@@ -28,6 +28,7 @@ agent:
   caSecret: "" # Secret with the ca.crt of the server; without it, the certificate of this release's own server is not checked
   pods: true # false: only the scrape_configs in `config` are read
   leanLabels: false # true: the pods of a workload share their streams, and pod and node are structured metadata
+  events: true # one more pod sends the events of the cluster, and its OOM kills
   otlp: false # true: the Service NAME-agent receives OTLP on 4317 and 4318, from any pod and without a key
   config: {} # Promtail's configuration; wins over the chart's. It is a ConfigMap, so write a password as ${NAME} of `env`
   hostPaths: [/var/log, /var/lib/docker/containers] # mounted read-only

@@ -14,6 +14,17 @@ app.kubernetes.io/name: larch-agent
 app.kubernetes.io/instance: {{ .Release.Name }}
 {{- end }}
 
+{{/* "true" if the release has the collector of events. With `--reuse-values`, the value can be missing. */}}
+{{- define "larch.hasEvents" -}}
+{{- if and (include "larch.hasAgent" .) (dig "events" true .Values.agent) }}true{{ end -}}
+{{- end }}
+
+{{/* Selects the agents and the collector of events. */}}
+{{- define "larch.selectCollectors" -}}
+matchLabels: { app.kubernetes.io/instance: {{ quote .Release.Name }} }
+matchExpressions: [{ key: app.kubernetes.io/name, operator: In, values: [larch-agent, larch-events] }]
+{{- end }}
+
 {{/* The Secret with the entry agent-key, or empty. */}}
 {{- define "larch.agentSecret" -}}
 {{ .Values.agent.secret | default (include "larch.accessSecret" .) }}
@@ -47,16 +58,20 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{ toYaml $config }}
 {{- end }}
 
+{{/* The spec of a collector's pod. Takes a list: the root, and "agent" or "events". */}}
 {{- define "larch.agentPod" -}}
+{{- $onNode := eq (last .) "agent" -}}
+{{- $name := printf "%s-%s" (include "larch.name" (first .)) (last .) -}}
+{{- with first . -}}
 {{- $agent := .Values.agent -}}
-{{- $name := printf "%s-agent" (include "larch.name" .) -}}
-serviceAccountName: {{ $name }}
-enableServiceLinks: false
+{{- $hostPaths := $onNode | ternary $agent.hostPaths list -}}
+{{- $basics := omit (include "larch.podBasics" . | fromYaml) "automountServiceAccountToken" -}}
 {{- /* Root owns the log files and the state. Without capabilities, it can open nothing that belongs to others. */}}
-securityContext: { runAsUser: 0, runAsGroup: 0, seccompProfile: { type: RuntimeDefault } }
-{{- with .Values.image.pullSecrets }}
-imagePullSecrets: {{ toJson . }}
-{{- end }}
+{{- if $onNode -}}
+{{- $_ := set $basics "securityContext" (dict "runAsUser" 0 "runAsGroup" 0 "seccompProfile" (dict "type" "RuntimeDefault")) -}}
+{{- end -}}
+{{ toYaml $basics }}
+serviceAccountName: {{ $name }}
 containers:
   - name: agent
     {{- include "larch.containerBasics" . | nindent 4 }}
@@ -64,10 +79,12 @@ containers:
     args:
       - --config.file=/etc/larch-agent/config.yaml
       - --state-dir=/var/lib/larch-agent
-      {{- if $agent.pods }}
+      {{- if not $onNode }}
+      - --kubernetes-events
+      {{- else if $agent.pods }}
       - --kubernetes
       {{- end }}
-      {{- if $agent.leanLabels }}
+      {{- if and $onNode $agent.leanLabels }}
       - --lean-labels
       {{- end }}
     env:
@@ -81,7 +98,7 @@ containers:
     volumeMounts:
       - { name: config, mountPath: /etc/larch-agent, readOnly: true }
       - { name: state, mountPath: /var/lib/larch-agent }
-      {{- range $index, $path := $agent.hostPaths }}
+      {{- range $index, $path := $hostPaths }}
       - { name: host-{{ $index }}, mountPath: {{ quote $path }}, readOnly: true }
       {{- end }}
       {{- if include "larch.agentSecret" . }}
@@ -93,8 +110,12 @@ containers:
 volumes:
   - { name: config, configMap: { name: {{ $name }}-config } }
   - name: state
+    {{- if $onNode }}
     hostPath: { path: {{ printf "%s/%s/%s" $agent.stateDirectory .Release.Namespace .Release.Name | clean | quote }}, type: DirectoryOrCreate }
-  {{- range $index, $path := $agent.hostPaths }}
+    {{- else }}
+    emptyDir: {}
+    {{- end }}
+  {{- range $index, $path := $hostPaths }}
   - { name: host-{{ $index }}, hostPath: { path: {{ quote $path }} } }
   {{- end }}
   {{- with include "larch.agentSecret" . }}
@@ -104,6 +125,7 @@ volumes:
   {{- with $agent.caSecret }}
   - { name: ca, secret: { secretName: {{ quote . }}, items: [{ key: ca.crt, path: ca.crt }] } }
   {{- end }}
+{{- end }}
 {{- end }}
 
 {{/* The part of the notes about the agent. */}}

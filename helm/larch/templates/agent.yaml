@@ -41,7 +41,7 @@ spec:
     metadata:
       annotations: {{- merge (dict "larch/config" (sha256sum $config | trunc 10)) .Values.podAnnotations | toYaml | nindent 8 }}
       labels: {{- merge dict $select .Values.podLabels (include "larch.labels" . | fromYaml) | toYaml | nindent 8 }}
-    spec: {{- mergeOverwrite (include "larch.agentPod" . | fromYaml) (deepCopy (.Values.agent.pod | default dict)) | toYaml | nindent 6 }}
+    spec: {{- mergeOverwrite (include "larch.agentPod" (list . "agent") | fromYaml) (deepCopy (.Values.agent.pod | default dict)) | toYaml | nindent 6 }}
 {{- if .Values.agent.otlp }}
 ---
 apiVersion: v1
@@ -57,8 +57,7 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: {{- include "larch.metadata" (list . "agent" $select) | nindent 2 }}
 spec:
-  podSelector:
-    matchLabels: {{- toYaml $select | nindent 6 }}
+  podSelector: {{- include "larch.selectCollectors" . | nindent 4 }}
   policyTypes: [Ingress]
   ingress:
     - ports: [{ port: 9080 }]
@@ -75,8 +74,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata: {{- include "larch.metadata" (list . "agent" .Values.monitoring.labels) | nindent 2 }}
 spec:
-  selector:
-    matchLabels: {{- toYaml $select | nindent 6 }}
+  selector: {{- include "larch.selectCollectors" . | nindent 4 }}
   podMetricsEndpoints:
     - port: http-metrics
       relabelings: [{ sourceLabels: [__meta_kubernetes_pod_node_name], targetLabel: instance }]

@@ -115,8 +115,7 @@ spec:
     {{- if include "larch.hasAgent" . }}
     - ports: [{ port: 3100 }]
       from:
-        - podSelector:
-            matchLabels: {{- include "larch.selectAgent" . | nindent 14 }}
+        - podSelector: {{- include "larch.selectCollectors" . | nindent 12 }}
     {{- end }}
     - ports: [{ port: 3100 }, { port: 9095 }, { port: 7946, protocol: UDP }]
       from:

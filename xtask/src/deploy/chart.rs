@@ -181,7 +181,12 @@ pub(super) fn agent_settings(root: &Path) -> Result<Outcome, Failure> {
         let file = scratch(root, name)?.join("agent.yaml");
         write(&file, &text)?;
         let config = format!("--config.file={}", file.display());
-        output(Command::new(&agent).args([&config, "--kubernetes", "--check-syntax"]))?;
+        output(Command::new(&agent).args([
+            &config,
+            "--kubernetes",
+            "--kubernetes-events",
+            "--check-syntax",
+        ]))?;
     }
     Ok(Outcome::Passed)
 }
@@ -226,7 +231,7 @@ pub(super) fn agent_alone(root: &Path) -> Result<Outcome, Failure> {
         [AGENT_ALONE, WITH_OPERATOR, "--set=monitoring.serviceMonitor=true,networkPolicy.enabled=true"];
     let Some(manifest) = render(root, None, &arguments)? else { return Ok(no_helm()) };
     let mut sources = manifest.lines().filter_map(|line| line.strip_prefix("# Source: larch/templates/"));
-    if let Some(template) = sources.find(|template| *template != "agent.yaml") {
+    if let Some(template) = sources.find(|template| !["agent.yaml", "events.yaml"].contains(template)) {
         return Err(Failure::new(format!("the mode agent renders {template}")));
     }
     if !manifest.contains("url: https://logs.example.com/loki/api/v1/push") {

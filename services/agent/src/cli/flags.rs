@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use crate::files::Pattern;
 use crate::send::{ClientSettings, PUSH_PATH};
 use crate::settings::{self, JobSettings, Settings};
-use crate::sources::{docker_recipe, journal_recipe, kubernetes_recipe};
+use crate::sources::{docker_recipe, events_recipe, journal_recipe, kubernetes_recipe};
 use crate::static_targets::is_label_name;
 
 const SWITCHES: &[&str] = &[
@@ -20,6 +20,7 @@ const SWITCHES: &[&str] = &[
     "help",
     "journal",
     "kubernetes",
+    "kubernetes-events",
     "lean-labels",
     "once",
     "print-config-stderr",
@@ -158,6 +159,7 @@ impl Flags {
             self.is_set("docker").then(|| ("--docker", docker_recipe(docker))),
             self.is_set("kubernetes")
                 .then(|| ("--kubernetes", kubernetes_recipe(self.is_set("lean-labels")))),
+            self.is_set("kubernetes-events").then(|| ("--kubernetes-events", events_recipe())),
             self.is_set("journal").then(|| ("--journal", journal_recipe())),
         ];
         for (flag, text) in jobs.into_iter().flatten() {

@@ -105,8 +105,9 @@ impl FeedTracks {
                 // The source may have stopped.
                 FeedRequest::Cursor(answer) => drop(answer.send(self.cursor(&key, imports, moment.time))),
                 FeedRequest::Forget => self.tracks_of(&key).for_each(|track| track.is_forgotten = true),
-                FeedRequest::Store { entries, cursor, answer } => {
-                    let inputs = std::iter::repeat_n(spool(entries), lanes.clone().count());
+                FeedRequest::Store { entries, cursor, may_repeat, answer } => {
+                    let inputs =
+                        std::iter::repeat_n(Spool { may_repeat, ..spool(entries) }, lanes.clone().count());
                     for (lane, input) in lanes.zip(inputs) {
                         self.track(lane, &key, next_id).store(
                             input,

@@ -268,7 +268,7 @@ impl Stages<'_> {
                 timestamp: line
                     .timestamp
                     .map_or(now.plus(Span::from_nanos(index as i64)), Timestamp::from_nanos),
-                has_own_timestamp: line.timestamp.is_some(),
+                has_own_timestamp: line.timestamp.is_some() && !spool.may_repeat,
                 metadata: &metadata,
                 position: (number << 24).wrapping_add(index as u64),
                 now,

@@ -14,6 +14,8 @@ pub(crate) enum TargetKind {
     Pattern,
     File,
     Docker,
+    /// A watch that turns objects of Kubernetes into lines.
+    Events,
     Journal,
     Syslog,
     Push,

@@ -40,7 +40,7 @@ pub(crate) struct Stopped;
 /// The methods of [`Feed`], as messages.
 pub(crate) enum FeedRequest {
     Cursor(oneshot::Sender<Option<String>>),
-    Store { entries: Vec<Entry>, cursor: Option<String>, answer: oneshot::Sender<()> },
+    Store { entries: Vec<Entry>, cursor: Option<String>, may_repeat: bool, answer: oneshot::Sender<()> },
     Forget,
 }
 
@@ -63,7 +63,15 @@ impl Feed {
     /// After a drop, the lines and the cursor are either both stored or not at all.
     pub(crate) async fn store(&self, entries: Vec<Entry>, cursor: Option<String>) -> Result<(), Stopped> {
         let (answer, answered) = oneshot::channel();
-        self.request(FeedRequest::Store { entries, cursor, answer }).await?;
+        self.request(FeedRequest::Store { entries, cursor, may_repeat: false, answer }).await?;
+        answered.await.map_err(|_| Stopped)
+    }
+
+    /// Like [`Self::store`], for a source that repeats lines instead of keeping a cursor. Their timestamps get no extra
+    /// nanoseconds, so the server merges the repeats. Different lines must differ in their timestamp or text.
+    pub(crate) async fn store_repeatable(&self, entries: Vec<Entry>) -> Result<(), Stopped> {
+        let (answer, answered) = oneshot::channel();
+        self.request(FeedRequest::Store { entries, cursor: None, may_repeat: true, answer }).await?;
         answered.await.map_err(|_| Stopped)
     }
 

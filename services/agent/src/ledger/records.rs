@@ -193,6 +193,9 @@ pub(crate) struct Spool {
     pub(crate) streams: Vec<Pairs>,
     #[prost(message, repeated, tag = "2")]
     pub(crate) lines: Vec<SpooledLine>,
+    /// Whether the lines may be repeats, so that equal timestamps must stay equal.
+    #[prost(bool, tag = "3")]
+    pub(crate) may_repeat: bool,
 }
 
 #[derive(Clone, PartialEq, Message)]

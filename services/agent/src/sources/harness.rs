@@ -127,7 +127,7 @@ async fn collect(mut requests: mpsc::Receiver<Request>, collected: watch::Sender
             Request::Feed(key, FeedRequest::Cursor(answer)) => {
                 drop(answer.send(all.cursors.get(&key.name).cloned()));
             }
-            Request::Feed(key, FeedRequest::Store { entries, cursor, answer }) => {
+            Request::Feed(key, FeedRequest::Store { entries, cursor, answer, .. }) => {
                 all.entries.extend(entries);
                 all.cursors.extend(cursor.map(|cursor| (key.name, cursor)));
                 answer.send(()).unwrap_or_default();
@@ -145,6 +145,7 @@ fn invalid_settings_name_their_key_and_the_cure() {
         "docker_sd_configs: [{host: 'unix:///a', refresh_interval: 0s}]",
         "kubernetes_sd_configs: [{role: node}]",
         "kubernetes_sd_configs: [{role: pod, files_only: true, selectors: [{role: pod, label: a=b}]}]",
+        "kubernetes_events: {labels: {a-b: c}}",
         "journal: {matches: ssh}",
         "journal: {labels: {a-b: c}}",
         "syslog: {}",
@@ -159,6 +160,7 @@ fn invalid_settings_name_their_key_and_the_cure() {
         docker_sd_configs.0.refresh_interval: must be above 0
         kubernetes_sd_configs.0.role: must be pod: only pods have logs
         kubernetes_sd_configs.0.files_only: never calls the API: remove api_server, kubeconfig_file, selectors and own_namespace
+        kubernetes_events.labels.a-b: is not a label name: use letters, digits and _, and start with a letter
         journal.matches: must be terms such as _SYSTEMD_UNIT=ssh.service, with spaces between them
         journal.labels.a-b: is not a label name: use letters, digits and _, and start with a letter
         syslog.listen_address: must be an address with a port, such as 0.0.0.0:1514

@@ -24,14 +24,22 @@ use serde::{Deserialize, Serialize};
 pub use self::docker::fuzz_docker_logs;
 pub use self::journal::fuzz_journal;
 pub use self::push::fuzz_pushed_body;
-pub(crate) use self::recipes::{docker_recipe, journal_recipe, kubernetes_recipe};
+pub(crate) use self::recipes::{docker_recipe, events_recipe, journal_recipe, kubernetes_recipe};
 pub use self::syslog::fuzz_syslog;
 use crate::intake::{Job, LabelMap};
 use crate::send::Forwarder;
 
 /// The keys of [`SourceSettings`].
-pub(crate) const KEYS: &[&str] =
-    &["docker_sd_configs", "kubernetes_sd_configs", "journal", "syslog", "loki_push_api", "otlp", "stdin"];
+pub(crate) const KEYS: &[&str] = &[
+    "docker_sd_configs",
+    "kubernetes_sd_configs",
+    "kubernetes_events",
+    "journal",
+    "syslog",
+    "loki_push_api",
+    "otlp",
+    "stdin",
+];
 
 /// The sources of one job.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -39,6 +47,7 @@ pub(crate) const KEYS: &[&str] =
 pub(crate) struct SourceSettings {
     pub(crate) docker_sd_configs: Vec<docker::DockerSettings>,
     pub(crate) kubernetes_sd_configs: Vec<kubernetes::KubernetesSettings>,
+    pub(crate) kubernetes_events: Option<kubernetes::EventSettings>,
     pub(crate) journal: Option<journal::JournalSettings>,
     pub(crate) syslog: Option<syslog::SyslogSettings>,
     pub(crate) loki_push_api: Option<push::PushSettings>,
@@ -53,6 +62,7 @@ impl SourceSettings {
     pub(crate) fn is_empty(&self) -> bool {
         self.docker_sd_configs.is_empty()
             && self.kubernetes_sd_configs.is_empty()
+            && self.kubernetes_events.is_none()
             && self.journal.is_none()
             && self.syslog.is_none()
             && self.loki_push_api.is_none()
@@ -78,6 +88,7 @@ impl Section for SourceSettings {
         for (index, settings) in self.kubernetes_sd_configs.iter().enumerate() {
             below(&format!("kubernetes_sd_configs.{index}"), Some(settings.check()))?;
         }
+        below("kubernetes_events", self.kubernetes_events.as_ref().map(|settings| settings.check()))?;
         below("journal", self.journal.as_ref().map(|settings| settings.check()))?;
         below("syslog", self.syslog.as_ref().map(|settings| settings.check()))?;
         below("loki_push_api", self.loki_push_api.as_ref().map(|settings| settings.check()))?;
@@ -90,6 +101,9 @@ pub(crate) async fn start(settings: &SourceSettings, job: &Job, forwarder: &Forw
     docker::start(&settings.docker_sd_configs, job)?;
     for (index, settings) in settings.kubernetes_sd_configs.iter().enumerate() {
         Box::pin(kubernetes::start(settings, index, job)).await?;
+    }
+    if let Some(settings) = &settings.kubernetes_events {
+        Box::pin(kubernetes::start_events(settings, job)).await?;
     }
     if let Some(settings) = &settings.journal {
         journal::start(settings, job);

@@ -87,7 +87,7 @@ async fn with_lean_labels_pods_of_one_workload_share_a_stream() {
 #[test]
 fn all_recipes_load_together() {
     let folder = tempfile::tempdir().unwrap();
-    let flags = ["--docker", "--kubernetes", "--journal", "--check-syntax"];
+    let flags = ["--docker", "--kubernetes", "--kubernetes-events", "--journal", "--check-syntax"];
     let output = agent(folder.path()).args(flags).output().unwrap();
     assert!(output.status.success(), "{output:?}");
 }

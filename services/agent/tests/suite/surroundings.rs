@@ -174,7 +174,12 @@ pub(crate) async fn start_kubernetes(folder: &Path, metadata: &[Value]) {
         }
         list.to_string()
     };
-    let address = serve(Router::new().route("/api/v1/pods", get(pods))).await;
+    serve_kubernetes(folder, Router::new().route("/api/v1/pods", get(pods))).await;
+}
+
+/// Serves this API, and writes a kubeconfig file.
+pub(crate) async fn serve_kubernetes(folder: &Path, api: Router) {
+    let address = serve(api).await;
     let config = json!({
         "current-context": "c",
         "contexts": [{"name": "c", "context": {"cluster": "c"}}],

@@ -1,5 +1,7 @@
-//! Finds the log files of the pods on this node, and their labels.
+//! Finds the log files of the pods on this node, and their labels. Also reads the events of the cluster.
 
+mod event_line;
+mod events;
 mod folders;
 mod pod;
 mod settings;
@@ -10,8 +12,10 @@ mod watch;
 use kube::Api;
 use kube::runtime::watcher;
 
+pub(super) use self::events::start_events;
 use self::folders::Folders;
-pub(crate) use self::settings::KubernetesSettings;
+use self::settings::each_or_all;
+pub(crate) use self::settings::{EventSettings, KubernetesSettings};
 use self::watch::Watch;
 use crate::intake::Job;
 
@@ -44,11 +48,6 @@ pub(super) async fn start(settings: &KubernetesSettings, index: usize, job: &Job
         job.spawn("pod watch", watch.run(job.clone()));
     }
     Ok(())
-}
-
-/// `None` stands for all namespaces.
-fn each_or_all(namespaces: &[String]) -> Vec<Option<&String>> {
-    if namespaces.is_empty() { vec![None] } else { namespaces.iter().map(Some).collect() }
 }
 
 /// Selects the pods of this node. Also returns whether the settings leave out some of them.

@@ -3,6 +3,8 @@
 use std::borrow::Cow;
 
 use k8s_openapi::NamespaceResourceScope;
+use k8s_openapi::api::core::v1::{Event, EventSource, ObjectReference};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::Resource;
 use kube::api::ObjectMeta;
 use larch_relabel::Relabeling;
@@ -89,6 +91,22 @@ struct ContainerStatus {
     name: String,
     #[serde(rename = "containerID")]
     id: String,
+    state: ContainerState,
+    #[serde(rename = "lastState")]
+    last_state: ContainerState,
+}
+
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default)]
+struct ContainerState {
+    terminated: Option<Termination>,
+}
+
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct Termination {
+    reason: String,
+    finished_at: Option<Time>,
 }
 
 impl Pod {
@@ -123,6 +141,37 @@ impl Pod {
             }
         }
         Some(targets)
+    }
+
+    /// An event for each run of a container that the kernel has killed for its memory. It stays the same while the run
+    /// moves from the present state to the last one.
+    pub(super) fn oom_kills(self) -> Vec<Event> {
+        let mut events = Vec::new();
+        for status in self.statuses() {
+            let ends = status.last_state.terminated.iter().chain(&status.state.terminated);
+            for end in ends.filter(|end| end.reason == "OOMKilled") {
+                let ObjectMeta { namespace, name, uid, .. } = &self.metadata;
+                events.push(Event {
+                    metadata: ObjectMeta {
+                        namespace: namespace.clone(),
+                        uid: uid.clone(),
+                        ..ObjectMeta::default()
+                    },
+                    involved_object: ObjectReference {
+                        kind: Some("Pod".to_owned()),
+                        name: name.clone(),
+                        ..ObjectReference::default()
+                    },
+                    source: Some(EventSource { component: None, host: Some(self.spec.node_name.clone()) }),
+                    reason: Some(end.reason.clone()),
+                    type_: Some("Warning".to_owned()),
+                    message: Some(format!("Container {} ran out of memory and was killed", status.name)),
+                    last_timestamp: end.finished_at.clone(),
+                    ..Event::default()
+                });
+            }
+        }
+        events
     }
 
     /// Each with whether it is an init container.

@@ -1,4 +1,4 @@
-//! An element of `kubernetes_sd_configs`, and the client that it describes.
+//! The blocks `kubernetes_sd_configs` and `kubernetes_events`, and the client that they describe.
 
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::{Client, Config};
@@ -7,6 +7,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::connection::TlsSettings;
+use crate::intake::LabelMap;
+use crate::sources::lines::check_labels;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -40,6 +42,44 @@ pub(super) struct Selector {
     role: String,
     pub(super) label: String,
     pub(super) field: String,
+}
+
+/// The `kubernetes_events` block of a job.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct EventSettings {
+    /// By default, the agent uses `KUBECONFIG` or its pod's service account.
+    kubeconfig_file: String,
+    /// Empty means all.
+    pub(super) namespaces: Vec<String>,
+    pub(super) log_format: LogFormat,
+    /// Also watches the pods, because Kubernetes has no event for a container that exceeds its memory limit.
+    pub(super) oom_kills: bool,
+    pub(super) labels: LabelMap,
+}
+
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum LogFormat {
+    #[default]
+    Logfmt,
+    Json,
+}
+
+impl EventSettings {
+    pub(crate) fn check(&self) -> Result<(), InvalidSetting> {
+        check_labels(&self.labels)
+    }
+
+    pub(super) async fn client(&self) -> Result<Client, String> {
+        let kubeconfig_file = self.kubeconfig_file.clone();
+        KubernetesSettings { kubeconfig_file, ..KubernetesSettings::default() }.client().await
+    }
+}
+
+/// `None` stands for all namespaces.
+pub(super) fn each_or_all(namespaces: &[String]) -> Vec<Option<&String>> {
+    if namespaces.is_empty() { vec![None] } else { namespaces.iter().map(Some).collect() }
 }
 
 impl Default for KubernetesSettings {
@@ -94,7 +134,7 @@ impl KubernetesSettings {
             }
             None => Config::infer().await.or(Err(
                 "no credentials for the Kubernetes API: run in a pod with a service account, set KUBECONFIG, \
-                 or set files_only: true",
+                 or set files_only: true for pods",
             ))?,
         };
         // The watch repeats its requests itself, and reports why they fail.

@@ -71,7 +71,10 @@ impl Watch {
                     Err(watcher::Error::WatchError(status)) if status.code == 410 => {}
                     Err(error) => {
                         errors(&job, "kubernetes", "discovery").inc();
-                        report(&target, Some(describe(&error)));
+                        report(
+                            &target,
+                            Some(describe(&error, "pods", "the files of new pods wait until it answers")),
+                        );
                     }
                 }
             }
@@ -132,14 +135,15 @@ impl Pods {
     }
 }
 
-fn describe(error: &watcher::Error) -> String {
+/// Explains the failure of a watch of `resource`, such as `pods`.
+pub(super) fn describe(error: &watcher::Error, resource: &str, consequence: &str) -> String {
     use watcher::Error::{InitialListFailed, WatchStartFailed};
     match error {
         InitialListFailed(kube::Error::Api(status)) | WatchStartFailed(kube::Error::Api(status))
             if matches!(status.code, 401 | 403) =>
         {
-            format!("{}: allow the agent's service account to list and watch pods", status.message)
+            format!("{}: allow the agent's service account to list and watch {resource}", status.message)
         }
-        _ => format!("the Kubernetes API fails ({error}): the files of new pods wait until it answers"),
+        _ => format!("the Kubernetes API fails ({error}): {consequence}"),
     }
 }

@@ -1,4 +1,4 @@
-//! The jobs behind `--docker`, `--kubernetes` and `--journal`. They are ordinary entries of `scrape_configs`.
+//! The jobs behind `--docker`, `--kubernetes`, `--kubernetes-events` and `--journal`. They are ordinary entries of `scrape_configs`.
 
 pub(crate) fn docker_recipe(host: &str) -> String {
     // A JSON string is valid YAML.
@@ -7,6 +7,10 @@ pub(crate) fn docker_recipe(host: &str) -> String {
 
 pub(crate) fn kubernetes_recipe(is_lean: bool) -> String {
     if is_lean { include_str!("kubernetes-lean.yaml") } else { include_str!("kubernetes.yaml") }.to_owned()
+}
+
+pub(crate) fn events_recipe() -> String {
+    include_str!("kubernetes-events.yaml").to_owned()
 }
 
 pub(crate) fn journal_recipe() -> String {

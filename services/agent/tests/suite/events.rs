@@ -1,0 +1,93 @@
+//! Kubernetes events, from a fake API server.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::convert::Infallible;
+use std::path::Path;
+
+use axum::Router;
+use axum::body::Body;
+use axum::extract::Query;
+use axum::routing::{MethodRouter, get};
+use expect_test::expect;
+use futures_util::{StreamExt, stream};
+use larch_runtime::Env;
+use larch_testkit::process::ServerProcess;
+use serde_json::{Value, json};
+
+use crate::surroundings::{Recorder, agent, serve_kubernetes};
+
+/// Lists the first objects, and announces the others as changes.
+fn resource(listed: &[Value], changed: &[Value]) -> MethodRouter {
+    let list = json!({"metadata": {"resourceVersion": "1"}, "items": listed}).to_string();
+    let changes: String =
+        changed.iter().map(|object| format!("{}\n", json!({"type": "MODIFIED", "object": object}))).collect();
+    get(async move |Query(query): Query<BTreeMap<String, String>>| match query.contains_key("watch") {
+        true => Body::from_stream(stream::iter([Ok::<_, Infallible>(changes)]).chain(stream::pending())),
+        false => Body::from(list),
+    })
+}
+
+fn failed_pull(uid: &str, count: u32) -> Value {
+    json!({
+        "metadata": {"namespace": "shop", "name": uid, "uid": uid, "resourceVersion": "2"},
+        "involvedObject": {"kind": "Pod", "name": "web-1"},
+        "reason": "Failed", "type": "Warning", "message": "no image \"web\"",
+        "count": count, "lastTimestamp": "2026-03-04T05:06:08Z",
+    })
+}
+
+fn killed_pod(state: &str, finished: &str) -> Value {
+    let status =
+        json!({"name": "main", state: {"terminated": {"reason": "OOMKilled", "finishedAt": finished}}});
+    json!({
+        "metadata": {"namespace": "shop", "name": "db-0", "uid": "db", "resourceVersion": "2"},
+        "spec": {"nodeName": "node-2"},
+        "status": {"containerStatuses": [status]},
+    })
+}
+
+/// Runs the agent until it has sent this many rows. Returns the different ones.
+async fn collect(folder: &Path, count: usize) -> BTreeSet<String> {
+    let recorder = Recorder::start().await;
+    let mut command = agent(folder);
+    command.args(["--kubernetes-events", "--url", &format!("http://{}", recorder.address)]);
+    let _process = ServerProcess::start(command);
+    recorder.rows(count, folder).await.lines().map(str::to_owned).collect()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_count_is_a_row_that_is_the_same_after_a_restart() {
+    let folder = tempfile::tempdir().unwrap();
+    let now = Env::system().clock.now().to_string();
+    let scheduled = json!({
+        "metadata": {"namespace": "shop", "name": "s", "uid": "s"},
+        "involvedObject": {"kind": "Pod", "name": "web-1"},
+        "reason": "Scheduled", "type": "Normal", "message": "assigned", "reportingComponent": "scheduler",
+        "eventTime": "2026-03-04T05:00:00.000001Z", "series": {"count": 2, "lastObservedTime": "2026-03-04T05:06:07.500000Z"},
+    });
+    let events = resource(
+        &[failed_pull("a", 1), failed_pull("b", 1), scheduled],
+        &[failed_pull("a", 1), failed_pull("a", 2)],
+    );
+    let pods = resource(
+        &[killed_pod("lastState", "2020-01-01T00:00:00Z")],
+        &[killed_pod("state", &now), killed_pod("lastState", &now)],
+    );
+    serve_kubernetes(
+        folder.path(),
+        Router::new().route("/api/v1/events", events).route("/api/v1/pods", pods),
+    )
+    .await;
+
+    let rows = collect(folder.path(), 7).await;
+    let shown: String =
+        rows.iter().map(|row| format!("{row}\n")).filter(|row| !row.contains("OOMKilled")).collect();
+    expect![[r#""#]].assert_eq(&shown);
+    let kills = Vec::from_iter(rows.iter().filter(|row| row.contains("OOMKilled")));
+    let text = "name=db-0 kind=Pod sourcehost=node-2 reason=OOMKilled type=Warning msg=";
+    assert!(matches!(kills[..], [kill] if kill.contains(text)), "{kills:?}");
+
+    assert!(collect(folder.path(), 7).await.is_subset(&rows), "with its ledger");
+    std::fs::remove_dir_all(folder.path().join("state")).unwrap();
+    assert_eq!(collect(folder.path(), 7).await, rows, "without it");
+}
