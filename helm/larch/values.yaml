@@ -22,9 +22,9 @@ tenants: false # true: every request names its tenant in the header X-Scope-OrgI
 agent:
   enabled: true
   url: "" # of the mode agent, for example https://logs.example.com
-  tenant: "" # empty: kubernetes with `tenants: true`, else the key's tenant, or none
+  tenant: "" # empty: kubernetes with `tenants: true`, else that of agent.secret's key, or fake
   labels: {} # for every line, for example {cluster: east}
-  secret: "" # Secret whose entry agent-key has the role write; empty: access.secret
+  secret: "" # Secret whose entry agent-key has the role write; empty: with access.secret, the chart creates one
   caSecret: "" # Secret with the ca.crt of the server; without it, the certificate of this release's own server is not checked
   pods: true # false: only the scrape_configs in `config` are read
   leanLabels: false # true: the pods of a workload share their streams, and pod and node are structured metadata

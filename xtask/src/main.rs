@@ -55,8 +55,9 @@ cargo xtask COMMAND
   kubernetes
           build the image, install the chart into the cluster that KUBECONFIG names, and walk it
           through its life under load; also takes the options of image
-            --steps FIRST..LAST  only these, or one, of: defaults, agent, bucket, replicas, cluster, restarts,
-                                 more, fewer, mistakes, lost-disk, tls, access, old-disks, new-disks, single
+            --steps FIRST..LAST  only these, or one, of: defaults, agent, events, agent-key, bucket, replicas,
+                                 cluster, restarts, more, fewer, mistakes, lost-disk, tls, access, old-disks,
+                                 new-disks, single
             --load COMMAND       brings the image to the nodes: 'docker push', 'kind load docker-image'
             --previous NAME:TAG  image of an earlier commit, to upgrade from and to go back to
             --minio NAME:TAG     another image of MinIO, the S3 server of the test

@@ -25,9 +25,14 @@ matchLabels: { app.kubernetes.io/instance: {{ quote .Release.Name }} }
 matchExpressions: [{ key: app.kubernetes.io/name, operator: In, values: [larch-agent, larch-events] }]
 {{- end }}
 
+{{/* "true" if a Job creates the agents' key. */}}
+{{- define "larch.createsAgentKey" -}}
+{{- if and (include "larch.hasAgent" .) (include "larch.hasServers" .) (include "larch.hasAccess" .) (not .Values.agent.secret) }}true{{ end -}}
+{{- end }}
+
 {{/* The Secret with the entry agent-key, or empty. */}}
 {{- define "larch.agentSecret" -}}
-{{ .Values.agent.secret | default (include "larch.accessSecret" .) }}
+{{ if include "larch.createsAgentKey" . }}{{ include "larch.name" . }}-agent-key{{ else }}{{ .Values.agent.secret }}{{ end }}
 {{- end }}
 
 {{- define "larch.agentTenant" -}}
@@ -135,7 +140,12 @@ volumes:
 An agent on each node collects logs{{ with include "larch.agentTenant" . }} for the tenant {{ . }}{{ end }}. Read its own log with:
 
   kubectl -n {{ $namespace }} logs daemonset/{{ include "larch.name" . }}-agent
-{{- if and $secret (not (lookup "v1" "Secret" $namespace $secret | dig "data" "agent-key" "")) }}
+{{- if include "larch.createsAgentKey" . }}
+
+A Job gives the agents a key that may only write. They keep their lines until it arrives, within about two minutes. Read its log with:
+
+  kubectl -n {{ $namespace }} logs --selector=larch/job=agent-key
+{{- else if and $secret (not (lookup "v1" "Secret" $namespace $secret | dig "data" "agent-key" "")) }}
 
 THE AGENTS STILL NEED A KEY. They keep their lines until you run this, with the address of Larch and an admin's key:
 

@@ -89,6 +89,8 @@ enum Command {
     #[command(hide = true)]
     PrepareScale(cluster::ScaleArgs),
     #[command(hide = true)]
+    AgentKey(crate::access::AgentKeyArgs),
+    #[command(hide = true)]
     Zone(cluster::ZoneArgs),
     /// Print the script that completes commands and labels in a shell
     Completion(manuals::CompletionArgs),
@@ -130,6 +132,7 @@ pub(crate) fn run() -> Result<(), Failure> {
         Command::Segment(command) => command.run(),
         Command::Bucket(command) => command.run(),
         Command::PrepareScale(command) => command.run(),
+        Command::AgentKey(command) => command.run(),
         Command::Zone(command) => command.run(),
         Command::Completion(args) => manuals::completion(&args),
         Command::Man(args) => manuals::man(&args, Cli::command()),

@@ -16,6 +16,7 @@ mod habits;
 mod import;
 mod ingest_rules;
 mod input;
+mod kubernetes;
 mod manuals;
 mod mcp;
 mod process;

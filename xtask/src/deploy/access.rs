@@ -30,7 +30,7 @@ const WITHOUT_ACCESS: &[(&str, &str)] = &[
     ("network.yaml", "!path: /larch/api/v1/keys"),
 ];
 
-const CASES: [Case; 9] = [
+const CASES: [Case; 10] = [
     Case { arguments: &[], texts: WITHOUT_ACCESS },
     // `--reuse-values` keeps the defaults of the chart that was installed.
     Case { arguments: &["--set=access=null"], texts: WITHOUT_ACCESS },
@@ -52,7 +52,13 @@ const CASES: [Case; 9] = [
             ("hooks.yaml", "key: admin-key"),
             ("guard.yaml", "key: admin-key"),
             ("agent.yaml", "items: - key: agent-key path: key optional: true"),
+            ("agent.yaml", "secretName: larch-agent-key"),
             ("agent.yaml", "!admin-key"),
+            ("events.yaml", "secretName: larch-agent-key"),
+            ("agent-key.yaml", "- agent-key - larch - larch-agent-key - fake"),
+            ("agent-key.yaml", "resourceNames: [larch-agent-key], verbs: [get, patch]"),
+            // Each rendering would replace the key.
+            ("agent-key.yaml", "! data:"),
             ("tests/push.yaml", "key: admin-key"),
             ("tests/push.yaml", "- --old - fake"),
             ("network.yaml", "path: /login"),
@@ -74,6 +80,8 @@ const CASES: [Case; 9] = [
         texts: &[
             ("config.yaml", "!access"),
             ("workloads.yaml", "!access-file"),
+            // No server could create the key.
+            ("agent.yaml", "!bearer_token_file"),
             ("workloads.yaml", "key: cluster-secret"),
             ("hooks.yaml", "key: admin-key"),
         ],
@@ -85,6 +93,10 @@ const CASES: [Case; 9] = [
     Case {
         arguments: &[SECRET, "--set=config.memberlist.previous_cluster_secret="],
         texts: &[("config.yaml", "!previous_cluster_secret: bucket")],
+    },
+    Case {
+        arguments: &[SECRET, "--set=agent.secret=own"],
+        texts: &[("agent.yaml", "secretName: own"), ("events.yaml", "secretName: own")],
     },
     Case {
         arguments: &[EVERY_VALUE, "--set=replicas=1"],

@@ -133,7 +133,7 @@ fn check_grant(grant: &Grant) -> Result<(), String> {
     Ok(())
 }
 
-fn creation_failure(error: ClientError) -> Failure {
+pub(super) fn creation_failure(error: ClientError) -> Failure {
     let may_exist = match &error {
         ClientError::Status { status, .. } => status.is_server_error(),
         ClientError::Broken { .. } | ClientError::Timeout { .. } => true,
@@ -202,7 +202,7 @@ impl RevokeArgs {
 }
 
 /// Accepts `ID` and `larch_ID_SECRET`.
-fn id_of(text: &str) -> Option<&str> {
+pub(super) fn id_of(text: &str) -> Option<&str> {
     let id = text.strip_prefix("larch_").map_or(Some(text), |rest| rest.split('_').next())?;
     (id.len() == 16 && id.bytes().all(|byte| byte.is_ascii_hexdigit())).then_some(id)
 }

@@ -1,9 +1,11 @@
 //! Commands for access control: the access file, keys, and `whoami`.
 
+mod agent_key;
 mod file;
 mod keys;
 mod whoami;
 
+pub(crate) use agent_key::AgentKeyArgs;
 pub(crate) use file::AccessCommand;
 pub(crate) use keys::KeyCommand;
 use larch_client::Grant;

@@ -18,22 +18,80 @@ const PODS: usize = 4;
 /// Each pod writes this many numbered lines, and then as many equal ones. All pods together stay below a query's limit.
 const LINES: usize = 100;
 
-/// `shell` is an image with `sh`, `seq` and `killall`.
-pub(super) fn run(namespace: &Namespace, client: &Client, shell: &str) -> Result<(), Failure> {
+/// Runs a test while the release has the agent. It sends its last lines when it stops, which is before this returns.
+pub(super) fn with_agent(
+    namespace: &Namespace,
+    test: impl FnOnce() -> Result<(), Failure>,
+) -> Result<(), Failure> {
     namespace.enforce("privileged")?;
     // The first process of a container ignores signals from inside it.
     namespace.upgrade(&["--set=agent.enabled=true,agent.pod.shareProcessNamespace=true"])?;
-    let first = |field: &str| {
-        namespace.kubectl(&["get", "pods", AGENTS, &format!("--output=jsonpath={{.items[0].{field}}}")])
-    };
-    let (agent, node) = (first("metadata.name")?, first("spec.nodeName")?);
-    let own_pods =
-        format!(r#"{{namespace="{}", service_name="larch"}} | pod="larch-ingester-0""#, namespace.name);
+    test()?;
+    namespace.upgrade(&["--set=agent.enabled=false"])?;
     until(PATIENCE, || {
-        ensure(!client.lines(&own_pods)?.is_empty(), "the lines of the server do not arrive")
+        ensure(
+            namespace.kubectl(&["get", "pods", AGENTS, "--output=name"])?.is_empty(),
+            "the agent does not stop",
+        )
     })?;
+    namespace.enforce("restricted")
+}
 
-    let (mut written, mut kills) = (Vec::new(), 0);
+/// `shell` is an image with `sh`, `seq` and `killall`.
+pub(super) fn run(namespace: &Namespace, client: &Client, shell: &str) -> Result<(), Failure> {
+    let mut written = Vec::new();
+    let expect_each_line_once = |written: &[String]| {
+        let mut found =
+            client.lines(&format!(r#"{{namespace="{}", service_name="writer"}}"#, namespace.name))?;
+        found.sort();
+        ensure(
+            found == written,
+            &format!("a query returns {} lines that differ from the {} written", found.len(), written.len()),
+        )
+    };
+    with_agent(namespace, || {
+        check_labels(namespace, client)?;
+        written = write_during_kills(namespace, shell)?;
+        written.sort();
+        until(PATIENCE, || expect_each_line_once(&written))
+    })?;
+    expect_each_line_once(&written)?;
+    println!("ok: agent: each of {} lines once", written.len());
+    Ok(())
+}
+
+/// A field of the first agent's pod, such as `spec.nodeName`.
+pub(super) fn agent_field(namespace: &Namespace, field: &str) -> Result<String, Failure> {
+    namespace.kubectl(&["get", "pods", AGENTS, &format!("--output=jsonpath={{.items[0].{field}}}")])
+}
+
+/// Finds the server's own lines by the labels of Promtail's chart, and then by the lean ones.
+fn check_labels(namespace: &Namespace, client: &Client) -> Result<(), Failure> {
+    let name = &namespace.name;
+    let expect_lines = |query: String| {
+        until(PATIENCE, || ensure(!client.lines(&query)?.is_empty(), &format!("{query} finds nothing")))
+    };
+    let node =
+        namespace.kubectl(&["get", "pod", "larch-ingester-0", "--output=jsonpath={.spec.nodeName}"])?;
+    expect_lines(format!(
+        r#"{{namespace="{name}", pod="larch-ingester-0", container="all", app="larch", job="{name}/larch", node_name="{node}"}}"#
+    ))?;
+    namespace.upgrade(&["--set=agent.leanLabels=true"])?;
+    expect_lines(format!(
+        r#"{{namespace="{name}", service_name="larch-agent", pod=""}} | pod=~"larch-agent-.+""#
+    ))?;
+    namespace.upgrade(&["--set=agent.leanLabels=false"])?;
+    namespace.kubectl(&["rollout", "status", "daemonset/larch-agent", TIMEOUT])?;
+    println!("ok: agent: the usual labels, and the lean ones");
+    Ok(())
+}
+
+/// Returns the lines of all pods.
+fn write_during_kills(namespace: &Namespace, shell: &str) -> Result<Vec<String>, Failure> {
+    let agent = agent_field(namespace, "metadata.name")?;
+    let node = agent_field(namespace, "spec.nodeName")?;
+    let mut written = Vec::new();
+    let mut kills = 0;
     for round in 0..ROUNDS {
         for number in 0..PODS {
             written.extend(start_writer(namespace, &format!("writer-{round}-{number}"), &node, shell)?);
@@ -64,33 +122,17 @@ pub(super) fn run(namespace: &Namespace, client: &Client, shell: &str) -> Result
         })?;
         namespace.kubectl(&["delete", "pods", WRITERS, TIMEOUT])?;
     }
-
-    written.sort();
-    let expect_each_line_once = || {
-        let mut found =
-            client.lines(&format!(r#"{{namespace="{}", service_name="writer"}}"#, namespace.name))?;
-        found.sort();
-        ensure(
-            found == written,
-            &format!("a query returns {} lines that differ from the {} written", found.len(), written.len()),
-        )
-    };
-    until(PATIENCE, expect_each_line_once)?;
-    // The agent sends its last lines when it stops.
-    namespace.upgrade(&["--set=agent.enabled=false"])?;
-    until(PATIENCE, || {
-        ensure(
-            namespace.kubectl(&["get", "pods", AGENTS, "--output=name"])?.is_empty(),
-            "the agent does not stop",
-        )
-    })?;
-    expect_each_line_once()?;
-    println!("ok: agent: {} pods, {kills} kills, each of {} lines once", ROUNDS * PODS, written.len());
-    namespace.enforce("restricted")
+    println!("ok: agent: {} pods, {kills} kills", ROUNDS * PODS);
+    Ok(written)
 }
 
 /// Returns the lines that the pod will write.
-fn start_writer(namespace: &Namespace, pod: &str, node: &str, shell: &str) -> Result<Vec<String>, Failure> {
+pub(super) fn start_writer(
+    namespace: &Namespace,
+    pod: &str,
+    node: &str,
+    shell: &str,
+) -> Result<Vec<String>, Failure> {
     let script = format!(
         "for n in $(seq {LINES}); do echo {pod} $n; done; sleep 1; for n in $(seq {LINES}); do echo {pod} again; done"
     );

@@ -3,7 +3,9 @@
 //! Each test has its own namespace. Outside of it, only the agent leaves something: its state on the nodes.
 
 mod agent;
+mod agent_key;
 mod client;
+mod events;
 mod namespace;
 mod walk;
 

@@ -1,6 +1,7 @@
 //! A temporary namespace with one release of the chart.
 
 use std::collections::BTreeSet;
+use std::fs::File;
 use std::hash::{BuildHasher, RandomState};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -141,6 +142,17 @@ impl Namespace {
     /// Runs larchctl in the first ingester.
     pub(super) fn larchctl(&self, args: &[&str]) -> Result<String, Failure> {
         self.kubectl(&[&["exec", "larch-ingester-0", "--", "larchctl"], args].concat())
+    }
+
+    /// Like [`Self::larchctl`], with a credential.
+    pub(super) fn larchctl_as(&self, key: &str, args: &[&str]) -> Result<String, Failure> {
+        let folder = TemporaryFolder::new()?;
+        let file = folder.path.join("key");
+        write(&file, key)?;
+        let input = File::open(file).map_err(|error| Failure::because("open the key", error))?;
+        let mut kubectl = Command::new("kubectl");
+        kubectl.args(["--namespace", &self.name, "exec", "--stdin", "larch-ingester-0", "--", "larchctl"]);
+        require(kubectl.args(args).arg("--token-file=/dev/stdin").stdin(input))
     }
 
     pub(super) fn count_pods_with(&self, image: &str) -> Result<usize, Failure> {

@@ -28,9 +28,11 @@ struct Walk<'a> {
 
 const TLS_VALUES: &str = "--set=tls.secret=tls";
 
-const STEPS: [Step; 15] = [
+const STEPS: [Step; 17] = [
     Step { name: "defaults", values: &[], run: defaults },
     Step { name: "agent", values: &[], run: agent },
+    Step { name: "events", values: &[], run: events },
+    Step { name: "agent-key", values: &[], run: agent_key },
     Step { name: "bucket", values: &[S3_VALUES], run: bucket },
     Step { name: "replicas", values: &["--set=replicas=3"], run: upgrade_with_a_pause },
     // The overlay has the mode, and small pods. The disks keep the default size, in another unit.
@@ -126,6 +128,14 @@ fn defaults(walk: &mut Walk<'_>, _: &Step) -> Result<(), Failure> {
 fn agent(walk: &mut Walk<'_>, _: &Step) -> Result<(), Failure> {
     expect_refusal(walk.namespace, &["--set=agent.enabled=true"], "forbids the host paths")?;
     super::agent::run(walk.namespace, &walk.client, walk.shell)
+}
+
+fn events(walk: &mut Walk<'_>, _: &Step) -> Result<(), Failure> {
+    super::agent::with_agent(walk.namespace, || super::events::run(walk.namespace, &walk.client, walk.shell))
+}
+
+fn agent_key(walk: &mut Walk<'_>, _: &Step) -> Result<(), Failure> {
+    super::agent::with_agent(walk.namespace, || super::agent_key::run(walk.namespace, walk.shell))
 }
 
 /// Some lines are in the local store, and later ones only in the write-ahead log.
@@ -304,7 +314,7 @@ mod tests {
     #[test]
     fn chooses_steps() {
         for (text, steps) in
-            [("..", 0..STEPS.len()), ("bucket", 2..3), ("..bucket", 0..3), ("bucket..cluster", 2..5)]
+            [("..", 0..STEPS.len()), ("bucket", 4..5), ("..bucket", 0..5), ("bucket..cluster", 4..7)]
         {
             assert_eq!(choose(text).unwrap(), steps, "{text}");
         }

@@ -1,0 +1,43 @@
+{{- /*
+A Job asks the servers for the agents' key, and puts it into a Secret. The chart renders no data, so Helm and Argo CD leave it
+alone. The Job is no hook, so that it also runs after `kubectl apply`.
+*/}}
+{{- if include "larch.createsAgentKey" . }}
+{{- $name := include "larch.agentSecret" . }}
+{{- $tenant := include "larch.agentTenant" . | default .Values.config.no_auth_tenant | default "fake" | toString }}
+{{- $address := printf "%s://%s:3100" (include "larch.toolScheme" .) (include "larch.name" .) }}
+{{- $key := include "larch.toolKey" (list . "admin-key") | fromYaml }}
+{{- $container := dict "name" "agent-key" "command" (list "larchctl" "agent-key" .Release.Namespace $name $tenant "--addr" $address) }}
+{{- $pod := dict "restartPolicy" "OnFailure" "serviceAccountName" $name "automountServiceAccountToken" true }}
+{{- $spec := include "larch.toolPod" (list . (merge $container $key.container) (merge $pod $key.pod)) }}
+{{- $labels := merge (dict "larch/job" "agent-key") .Values.podLabels (include "larch.labels" . | fromYaml) | toYaml }}
+---
+apiVersion: v1
+kind: Secret
+metadata: {{- include "larch.metadata" (list . "agent-key") | nindent 2 }}
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata: {{- include "larch.metadata" (list . "agent-key") | nindent 2 }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata: {{- include "larch.metadata" (list . "agent-key") | nindent 2 }}
+rules: [{ apiGroups: [""], resources: [secrets], resourceNames: [{{ $name }}], verbs: [get, patch] }]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {{- include "larch.metadata" (list . "agent-key") | nindent 2 }}
+roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }} }
+subjects: [{ kind: ServiceAccount, name: {{ $name }}, namespace: {{ .Release.Namespace }} }]
+---
+{{- /* A Job cannot change. Each upgrade gets a new one, which replaces a key that was revoked or lost with its disk. */}}
+apiVersion: batch/v1
+kind: Job
+metadata: {{- include "larch.metadata" (list . (print "agent-key-" (print $spec $labels .Release.Revision | sha256sum | trunc 10))) | nindent 2 }}
+spec:
+  template:
+    metadata:
+      labels: {{- nindent 8 $labels }}
+    spec: {{- nindent 6 $spec }}
+{{- end }}
