@@ -20,7 +20,7 @@ use crate::seeds::Source::{self, Examples, Files, Literals};
 /// The name of the function without `fuzz_`, the function, and the sources of its first inputs.
 struct Target(&'static str, fn(&[u8]), &'static [Source]);
 
-const OTLP: Source = Literals("services/distributor/src/decode/otlp");
+const OTLP: Source = Literals("crates/decode/src/otlp");
 const RECORDS: Source = Literals("services/distributor/src/decode/records");
 const DISCOVER: Source = Literals("crates/logql/src/discover");
 const RULES: Source = Literals("crates/rules/src");
@@ -34,27 +34,26 @@ const TARGETS: &[Target] = &[
     Target("alert_template", larch_rules::fuzz_alert_template, &[TEMPLATES, RULES]),
     Target("answer", larch_store::fuzz_answer, &[Literals("crates/store/src/http/answer.rs")]),
     Target("bulk", larch_distributor::fuzz_bulk, &[RECORDS]),
-    Target("compressed", larch_distributor::fuzz_compressed, &[Examples(seeds::compressed)]),
+    Target("compressed", larch_decode::fuzz_compressed, &[Examples(seeds::compressed)]),
     Target("docker_logs", larch_agent::fuzz_docker_logs, &[Literals("services/agent/src/sources/docker")]),
     Target("fact", larch_store::fuzz_fact, &[Files("crates/store/testdata/catalog")]),
     Target("fields", larch_logql::fuzz_fields, &[DISCOVER]),
     Target("gossip", larch_membership::fuzz_gossip, &[Examples(larch_membership::gossip_examples)]),
     Target("journal", larch_agent::fuzz_journal, &[Files("services/agent/testdata/journal")]),
-    Target("json", larch_distributor::fuzz_json, &[Literals("services/distributor/src/decode")]),
-    Target("labels", larch_distributor::fuzz_labels, &[Literals("services/distributor/src/labels")]),
+    Target("json", larch_decode::fuzz_json, &[Literals("crates/decode/src")]),
+    Target("labels", larch_distributor::fuzz_labels, &[Literals("services/distributor/src/labels"), Literals("crates/decode/src/labels")]),
     Target("level", larch_logql::fuzz_level, &[DISCOVER]),
     Target("lines", larch_segment::fuzz_lines, &[STAGES, Literals("crates/segment/src/column")]),
     Target("media_type", larch_distributor::fuzz_media_type, &[Literals("services/distributor/src")]),
     Target("messages", |bytes| _ = larch_proto::fuzz_messages(bytes), &[Examples(samples::corpus)]),
     Target("names", larch_store::fuzz_names, &[Literals("crates/store/src/key.rs")]),
-    Target("otlp_grpc", larch_distributor::fuzz_otlp_grpc, &[OTLP, Examples(seeds::otlp_frames)]),
-    Target("otlp_json", larch_distributor::fuzz_otlp_json, &[OTLP]),
-    Target("otlp_protobuf", larch_distributor::fuzz_otlp_protobuf, &[OTLP, Examples(seeds::otlp)]),
+    Target("otlp_grpc", larch_decode::fuzz_otlp_grpc, &[OTLP, Examples(seeds::otlp_frames)]),
+    Target("otlp_json", larch_decode::fuzz_otlp_json, &[OTLP]),
+    Target("otlp_protobuf", larch_decode::fuzz_otlp_protobuf, &[OTLP, Examples(seeds::otlp)]),
     Target("parse", larch_logql::fuzz_parse, &[Literals("crates/logql")]),
     Target("plain_lines", larch_distributor::fuzz_plain_lines, &[RECORDS]),
     Target("pipeline", larch_pipeline::fuzz_pipeline, &[Literals("crates/pipeline")]),
-    Target("protobuf", larch_distributor::fuzz_protobuf, &[Examples(seeds::pushes)]),
-    Target("pushed_body", larch_agent::fuzz_pushed_body, &[Examples(seeds::pushes), Literals("services/agent/src/sources/push")]),
+    Target("protobuf", larch_decode::fuzz_protobuf, &[Examples(seeds::pushes)]),
     Target("reader", larch_segment::fuzz_reader, &[Examples(seeds::segments)]),
     Target("redact", larch_ingest_rules::fuzz_redact, &[Literals("crates/ingest-rules/src")]),
     Target("regex", larch_logql::fuzz_regex, &[Literals("crates/logql/src/regex")]),

@@ -16,7 +16,7 @@ use crate::files::Disk;
 use crate::intake::{Board, Job, Request};
 use crate::ledger::{Book, Ledger};
 use crate::metrics::Metrics;
-use crate::send::{Forwarder, Outbox, Sender, Transport};
+use crate::send::{Outbox, Sender, Transport};
 use crate::settings::{JobSettings, Settings};
 use crate::{sources, static_targets};
 
@@ -49,7 +49,6 @@ pub(crate) struct Outside {
     pub(crate) keeps_positions: bool,
     /// One for each client.
     pub(crate) transports: Vec<Arc<dyn Transport>>,
-    pub(crate) forwarder: Forwarder,
     pub(crate) inspector: Option<Inspector>,
 }
 
@@ -181,7 +180,7 @@ impl Agent {
             requests: self.requests.clone(),
         };
         static_targets::start(&own.static_configs, &own.file_sd_configs, &job, &outside.disk).await;
-        Box::pin(sources::start(&settings.sources, &job, &outside.forwarder)).await?;
+        Box::pin(sources::start(&settings.sources, &job)).await?;
         self.jobs.push(job);
         Ok(())
     }

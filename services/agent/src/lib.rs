@@ -8,7 +8,7 @@
 //! | `collect` | runs the stages, and records every step in the `ledger` |
 //! | `send` | pushes rows, and reacts to refusals |
 //!
-//! It links no code of the server, and uses only its public APIs. It must never send a row whose step is not durable, or
+//! It links no role of the server, and uses only its public APIs. It must never send a row whose step is not durable, or
 //! forget a step whose rows are not acknowledged.
 
 mod agent;
@@ -29,4 +29,4 @@ mod sources;
 mod static_targets;
 
 pub use cli::main;
-pub use sources::{fuzz_docker_logs, fuzz_journal, fuzz_pushed_body, fuzz_syslog};
+pub use sources::{fuzz_docker_logs, fuzz_journal, fuzz_syslog};

@@ -6,6 +6,8 @@ use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
+use larch_decode::HeldMemory;
+pub(crate) use larch_decode::InflightLimitReached;
 use larch_telemetry::{Registry, Spec};
 use larch_types::TenantId;
 use parking_lot::Mutex;
@@ -52,10 +54,6 @@ fn most_for_one_push(bound: u64) -> u64 {
 
 /// The memory limit must fit this many pushes of maximum size.
 const LARGEST_PUSHES: u64 = 8;
-
-/// The limit is reached.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct InflightLimitReached;
 
 /// Memory of one push, released on drop.
 #[derive(Debug)]
@@ -163,6 +161,16 @@ impl HeldBytes {
         let guard = Arc::new(());
         self.client = Some(Arc::downgrade(&guard));
         guard
+    }
+}
+
+impl HeldMemory for HeldBytes {
+    fn grow(&self, bytes: usize) -> Result<(), InflightLimitReached> {
+        Self::grow(self, bytes)
+    }
+
+    fn shrink(&self, bytes: usize) {
+        Self::shrink(self, bytes);
     }
 }
 

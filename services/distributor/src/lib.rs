@@ -4,12 +4,10 @@
 //! must never acknowledge a row before a quorum of ingesters has stored it.
 
 mod activity;
-mod attributes;
 mod body;
 mod check;
 mod compiled_limits;
 mod decode;
-mod decompress;
 mod distributor;
 mod error;
 mod failures;
@@ -29,14 +27,11 @@ mod metrics;
 mod module;
 mod otlp_answer;
 mod outcome;
-mod proto_fields;
 mod push_log;
-mod pushed;
 mod rate;
 mod response;
 mod role;
 mod send;
-mod service_name;
 mod settings;
 mod stamp;
 mod stream_rates;
@@ -48,10 +43,8 @@ mod write_policy;
 #[cfg(test)]
 mod tests;
 
-pub use fuzz::{
-    fuzz_bulk, fuzz_compressed, fuzz_json, fuzz_labels, fuzz_media_type, fuzz_otlp_grpc, fuzz_otlp_json,
-    fuzz_otlp_protobuf, fuzz_plain_lines, fuzz_protobuf, fuzz_seq,
-};
+pub use fuzz::{fuzz_bulk, fuzz_labels, fuzz_media_type, fuzz_plain_lines, fuzz_seq};
+use larch_decode::{attributes, decompress, proto_fields, pushed, service_name};
 pub use role::{Config, role};
 pub use settings::{
     DistributorSettings, InputSettings, OtlpSettings, RateStoreSettings, WriteFailureSettings,

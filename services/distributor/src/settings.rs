@@ -6,6 +6,7 @@ use larch_limits::PriorityStream;
 use larch_types::{ByteSize, InvalidSetting, Section, Span, ensure};
 use serde::{Deserialize, Serialize};
 
+use crate::attributes::LABEL_ATTRIBUTES;
 use crate::decode::{LabelField, MAX_FIELDS};
 
 /// The `distributor` block.
@@ -75,27 +76,6 @@ pub struct InputSettings {
     /// Field that becomes the line, with the others as structured metadata; empty means the whole document.
     pub elasticsearch_message_field: String,
 }
-
-const LABEL_ATTRIBUTES: [&str; 18] = [
-    "service.name",
-    "service.namespace",
-    "service.instance.id",
-    "deployment.environment",
-    "deployment.environment.name",
-    "cloud.region",
-    "cloud.availability_zone",
-    "k8s.cluster.name",
-    "k8s.namespace.name",
-    "k8s.pod.name",
-    "k8s.container.name",
-    "container.name",
-    "k8s.replicaset.name",
-    "k8s.deployment.name",
-    "k8s.statefulset.name",
-    "k8s.daemonset.name",
-    "k8s.cronjob.name",
-    "k8s.job.name",
-];
 
 impl Default for DistributorSettings {
     fn default() -> Self {

@@ -3,13 +3,15 @@
 use larch_logql::{LabelMatcher, parse_any_selector};
 use larch_types::{InvalidSetting, MatchOp, Matcher, NamedFile, Section, Span, ensure};
 
-use super::{AttributeAction, AttributesSettings, IngestAction, LimitsSettings, MAX_INGEST_RULES, SseType};
+use super::{
+    AttributeAction, AttributesSettings, IngestAction, LimitsSettings, MAX_INGEST_RULES, OtlpLimits, SseType,
+};
 
 impl Section for LimitsSettings {
     fn check(&self) -> Result<(), InvalidSetting> {
         check_numbers(self)?;
         check_spans(self)?;
-        check_otlp(self)?;
+        self.otlp_config.check()?;
         self.label_rules.check()?;
         check_ingest_rules(self)?;
         ensure(self.usage_labels.len() <= MAX_USAGE_LABELS, "usage_labels", "must be at most 10 labels")?;
@@ -94,12 +96,13 @@ fn check_spans(limits: &LimitsSettings) -> Result<(), InvalidSetting> {
     Ok(())
 }
 
-fn check_otlp(limits: &LimitsSettings) -> Result<(), InvalidSetting> {
-    let otlp = &limits.otlp_config;
-    let resource = &otlp.resource_attributes.attributes_config;
-    check_attributes("otlp_config.resource_attributes.attributes_config", resource, true)?;
-    check_attributes("otlp_config.scope_attributes", &otlp.scope_attributes, false)?;
-    check_attributes("otlp_config.log_attributes", &otlp.log_attributes, true)
+impl OtlpLimits {
+    pub fn check(&self) -> Result<(), InvalidSetting> {
+        let resource = &self.resource_attributes.attributes_config;
+        check_attributes("otlp_config.resource_attributes.attributes_config", resource, true)?;
+        check_attributes("otlp_config.scope_attributes", &self.scope_attributes, false)?;
+        check_attributes("otlp_config.log_attributes", &self.log_attributes, true)
+    }
 }
 
 fn check_attributes(

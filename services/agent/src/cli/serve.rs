@@ -22,7 +22,7 @@ use crate::agent::{Agent, Outside, Shared};
 use crate::collect::{Control, Inspector, Phase};
 use crate::files::OsDisk;
 use crate::pages::{Pages, ReloadRequest};
-use crate::send::{Endpoint, Forwarder, Transport};
+use crate::send::{Endpoint, Transport};
 use crate::settings::{PageSettings, Settings};
 
 enum Event {
@@ -91,7 +91,7 @@ async fn start(flags: &Flags, settings: &Settings, shared: &Shared) -> Result<Ag
     let is_dry_run = flags.is_set("dry-run");
     let endpoints = if is_dry_run { Vec::new() } else { endpoints(settings, shared)? };
     let mut transports: Vec<Arc<dyn Transport>> =
-        endpoints.iter().map(|endpoint| Arc::clone(endpoint) as _).collect();
+        endpoints.into_iter().map(|endpoint| endpoint as _).collect();
     transports.resize(settings.clients.len(), Arc::new(Nowhere));
     let directory = settings.ledger_directory();
     let ledger = flags.keeps_state().then(|| OsDir::open(&directory)).transpose().map_err(|error| {
@@ -106,7 +106,6 @@ async fn start(flags: &Flags, settings: &Settings, shared: &Shared) -> Result<Ag
         ledger: ledger.map(|directory| Arc::new(directory) as Arc<dyn Dir>),
         keeps_positions: flags.keeps_state(),
         transports,
-        forwarder: Forwarder::new(endpoints),
         inspector,
     };
     let agent = Agent::start(settings, shared, outside).await?;

@@ -3,14 +3,14 @@
 use async_trait::async_trait;
 use bytes::Bytes;
 use http::header::{AUTHORIZATION, CONTENT_TYPE, USER_AGENT};
-use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Response, StatusCode, Uri};
+use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Response, StatusCode};
 use larch_runtime::{Env, HttpClient};
 
 use super::oauth::Tokens;
-use super::settings::{ClientSettings, PUSH_PATH};
+use super::settings::ClientSettings;
 use crate::connection::{Url, http_client, read_secret, secret_header};
 
-pub(super) const TENANT_HEADER: HeaderName = HeaderName::from_static("x-scope-orgid");
+const TENANT_HEADER: HeaderName = HeaderName::from_static("x-scope-orgid");
 
 /// A refusal names each stream at most once, and Larch cuts its texts far earlier.
 const MAX_RESPONSE_BYTES: usize = 4 << 20;
@@ -46,25 +46,9 @@ impl Endpoint {
         Ok(Self { settings: settings.clone(), url, client, headers, tokens })
     }
 
-    /// Posts to another API of the same server, for the tenant in `headers` or else the client's.
-    pub(super) async fn post_to(
-        &self,
-        path: &str,
-        mut headers: HeaderMap,
-        body: Bytes,
-    ) -> Result<Response<Bytes>, String> {
-        let prefix = self.url.uri.path().strip_suffix(PUSH_PATH).unwrap_or_default();
-        let mut parts = self.url.uri.clone().into_parts();
-        parts.path_and_query = format!("{prefix}{path}").parse().ok();
-        if !headers.contains_key(TENANT_HEADER) {
-            set_tenant(&mut headers, &self.settings.tenant_id)?;
-        }
-        self.post(Uri::from_parts(parts).map_err(|error| error.to_string())?, headers, body).await
-    }
-
-    async fn post(&self, uri: Uri, headers: HeaderMap, body: Bytes) -> Result<Response<Bytes>, String> {
+    async fn post(&self, headers: HeaderMap, body: Bytes) -> Result<Response<Bytes>, String> {
         let mut request = Request::new(body);
-        (*request.method_mut(), *request.uri_mut()) = (Method::POST, uri);
+        (*request.method_mut(), *request.uri_mut()) = (Method::POST, self.url.uri.clone());
         *request.headers_mut() = self.headers.clone();
         request.headers_mut().extend(headers);
         if let Some(authorization) = self.authorization().await? {
@@ -109,7 +93,7 @@ impl Transport for Endpoint {
             *refusal.status_mut() = StatusCode::BAD_REQUEST;
             return Ok(refusal);
         }
-        self.post(self.url.uri.clone(), headers, body).await
+        self.post(headers, body).await
     }
 }
 

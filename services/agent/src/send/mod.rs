@@ -2,7 +2,6 @@
 
 mod chunk;
 mod endpoint;
-mod forward;
 mod oauth;
 mod queue;
 mod sender;
@@ -11,6 +10,5 @@ mod verdict;
 
 pub(crate) use chunk::{Chunk, Receipt};
 pub(crate) use endpoint::{Endpoint, Transport};
-pub(crate) use forward::Forwarder;
 pub(crate) use sender::{Outbox, Sender};
 pub(crate) use settings::{ClientSettings, PUSH_PATH};

@@ -21,7 +21,6 @@ use self::server::SimServer;
 use crate::agent::{Agent, Outside, Shared};
 use crate::collect::Control;
 use crate::intake::{Board, Discovered, Discovery};
-use crate::send::Forwarder;
 use crate::settings::{self, Settings};
 
 /// Runs of each scenario with kills. `LARCH_AGENT_SEEDS` raises it.
@@ -114,7 +113,6 @@ impl Scene {
             ledger: Some(Arc::new(self.world.wal_dir.clone())),
             keeps_positions: false,
             transports: self.servers.iter().map(|server| Arc::clone(server) as _).collect(),
-            forwarder: Forwarder::default(),
             inspector: None,
         };
         let agent = Agent::start(&self.settings, &shared, outside).await.unwrap();

@@ -151,7 +151,7 @@ fn invalid_settings_name_their_key_and_the_cure() {
         "syslog: {}",
         "syslog: {listen_address: ':514', listen_protocol: udp, tls_config: {cert_file: a, key_file: b}}",
         "loki_push_api: {server: {grpc_listen_port: 0, http_tls_config: {cert_file: a}}}",
-        "otlp: {http_listen_port: 4317}",
+        "otlp: {otlp_config: {log_attributes: [{action: drop}]}}",
     ] {
         errors += &format!("{}\n", read::<SourceSettings>(yaml).unwrap_err());
     }
@@ -166,6 +166,6 @@ fn invalid_settings_name_their_key_and_the_cure() {
         syslog.listen_address: must be an address with a port, such as 0.0.0.0:1514
         syslog.tls_config: needs listen_protocol: tcp
         loki_push_api.server.http_tls_config.key_file: is missing beside the certificate
-        otlp.grpc_listen_port: must differ from http_listen_port
+        otlp.otlp_config.log_attributes.0.attributes: either attributes or regex must be set
     "#]].assert_eq(&errors);
 }

@@ -13,21 +13,19 @@ mod listener;
 mod otlp;
 mod push;
 mod queue;
+mod receiver;
 mod recipes;
 mod stdin;
 mod syslog;
-mod wire;
 
 use larch_types::{InvalidSetting, Section};
 use serde::{Deserialize, Serialize};
 
 pub use self::docker::fuzz_docker_logs;
 pub use self::journal::fuzz_journal;
-pub use self::push::fuzz_pushed_body;
 pub(crate) use self::recipes::{docker_recipe, events_recipe, journal_recipe, kubernetes_recipe};
 pub use self::syslog::fuzz_syslog;
 use crate::intake::{Job, LabelMap};
-use crate::send::Forwarder;
 
 /// The keys of [`SourceSettings`].
 pub(crate) const KEYS: &[&str] = &[
@@ -97,7 +95,7 @@ impl Section for SourceSettings {
 }
 
 /// Opens the ports of a job, and starts its sources in its scope.
-pub(crate) async fn start(settings: &SourceSettings, job: &Job, forwarder: &Forwarder) -> Result<(), String> {
+pub(crate) async fn start(settings: &SourceSettings, job: &Job) -> Result<(), String> {
     docker::start(&settings.docker_sd_configs, job)?;
     for (index, settings) in settings.kubernetes_sd_configs.iter().enumerate() {
         Box::pin(kubernetes::start(settings, index, job)).await?;
@@ -115,7 +113,7 @@ pub(crate) async fn start(settings: &SourceSettings, job: &Job, forwarder: &Forw
         push::start(settings, job).await?;
     }
     if let Some(settings) = &settings.otlp {
-        otlp::start(settings, job, forwarder).await?;
+        otlp::start(settings, job).await?;
     }
     if settings.stdin {
         stdin::start(settings.stdin_labels.clone(), job)?;

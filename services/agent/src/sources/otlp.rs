@@ -1,40 +1,41 @@
-//! Receives OpenTelemetry's logs over HTTP and gRPC, and forwards them unchanged.
-//!
-//! The sender gets the server's answer, so it repeats a request that was not stored. Nothing is decompressed or
-//! parsed here.
+//! Receives OpenTelemetry's logs over HTTP and gRPC. Records become lines as in the server, and a request is answered after
+//! they are on disk.
 
 use std::convert::Infallible;
+use std::sync::Arc;
 
 use axum::Router;
 use axum::body::Body;
 use axum::extract::State;
-use axum::response::Response;
+use axum::response::{IntoResponse, Response};
 use axum::routing::post;
-use bytes::{BufMut, Bytes};
-use http::header::{CONTENT_ENCODING, CONTENT_TYPE};
-use http::{HeaderMap, HeaderValue, StatusCode};
+use bytes::Bytes;
+use http::header::CONTENT_TYPE;
+use http::{HeaderMap, HeaderValue};
 use http_body::Frame;
 use http_body_util::StreamBody;
 use larch_client::percent_encode;
-use larch_runtime::{ServerSettings, ServerTlsSettings};
-use larch_types::{InvalidSetting, Section, ensure};
+use larch_decode::attributes::{LABEL_ATTRIBUTES, OtlpActions};
+use larch_decode::pushed::PushedStream;
+use larch_decode::{Mapping, read_frame, read_otlp_json, read_otlp_protobuf, streams_of};
+use larch_limits::{LimitsSettings, OtlpLimits};
+use larch_runtime::{Env, ServerSettings, ServerTlsSettings};
+use larch_types::{InvalidSetting, Section};
 use serde::{Deserialize, Serialize};
 
-use super::listener::{Bodies, DEFAULT_CONNECTIONS, Refusal, serve};
-use super::wire::bytes_field;
-use crate::intake::{Job, TargetKind};
-use crate::send::Forwarder;
+use super::listener::{DEFAULT_CONNECTIONS, Refusal, serve};
+use super::receiver::{Receiver, allowance, decompress, header, is_json};
+use crate::intake::{Job, LabelMap, TargetKind};
 
-const SERVER_PATH: &str = "/otlp/v1/logs";
 const GRPC_PATH: &str = "/opentelemetry.proto.collector.logs.v1.LogsService/Export";
 
-/// The server's answer while it discards a tenant's logs.
-const BLOCKED_STATUS: u16 = 260;
+/// An empty message, which reports success: not compressed, and of the length 0.
+const EMPTY_FRAME: [u8; 5] = [0; 5];
 
 /// Long headers break connections.
 const MAX_STATUS_BYTES: usize = 1024;
 
-/// The `otlp` block of a job. Both ports speak both protocols.
+/// The `otlp` block of a job. Both ports speak both protocols, and may be the same.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct OtlpSettings {
@@ -43,6 +44,8 @@ pub(crate) struct OtlpSettings {
     http_listen_port: u16,
     grpc_listen_port: u16,
     http_tls_config: ServerTlsSettings,
+    /// As in the server's limits, which do not apply to the pushes of the agent.
+    otlp_config: OtlpLimits,
 }
 
 impl Default for OtlpSettings {
@@ -52,14 +55,14 @@ impl Default for OtlpSettings {
             http_listen_port: 4318,
             grpc_listen_port: 4317,
             http_tls_config: ServerTlsSettings::default(),
+            otlp_config: OtlpLimits::default(),
         }
     }
 }
 
 impl OtlpSettings {
     pub(super) fn check(&self) -> Result<(), InvalidSetting> {
-        let is_distinct = self.http_listen_port != self.grpc_listen_port || self.http_listen_port == 0;
-        ensure(is_distinct, "grpc_listen_port", "must differ from http_listen_port")?;
+        self.otlp_config.check()?;
         self.server(self.http_listen_port).check()
     }
 
@@ -75,106 +78,104 @@ impl OtlpSettings {
     }
 }
 
-#[derive(Clone)]
-struct Receiver {
-    forwarder: Forwarder,
-    bodies: Bodies,
+struct Exports {
+    receiver: Arc<Receiver>,
+    env: Env,
+    actions: OtlpActions,
+    /// The labels that can provide `service_name`.
+    service_labels: Vec<String>,
 }
 
-impl Receiver {
-    async fn forward(&self, headers: &HeaderMap, body: Bytes) -> http::Response<Bytes> {
-        let mut answer = self.forwarder.forward(SERVER_PATH, headers, body).await;
-        // Exporters would take it for success. They report this one, and do not repeat the request.
-        if answer.status() == BLOCKED_STATUS {
-            *answer.status_mut() = StatusCode::FORBIDDEN;
-        }
-        answer
+impl Exports {
+    fn decode(&self, message: &Bytes, is_json: bool) -> Result<Vec<PushedStream>, Refusal> {
+        let read = if is_json { read_otlp_json } else { read_otlp_protobuf };
+        let logs = read(message, &allowance())?;
+        let mapping = Mapping {
+            actions: &self.actions,
+            discover: &self.service_labels,
+            now: self.env.clock.now(),
+            watched: None,
+        };
+        Ok(streams_of(logs, mapping, allowance())?)
     }
 }
 
-pub(super) async fn start(settings: &OtlpSettings, job: &Job, forwarder: &Forwarder) -> Result<(), String> {
+pub(super) async fn start(settings: &OtlpSettings, job: &Job) -> Result<(), String> {
+    let exports = Exports {
+        receiver: Receiver::new(job, "otlp", LabelMap::new(), true),
+        env: job.env.clone(),
+        actions: OtlpActions::new(&settings.otlp_config, &LABEL_ATTRIBUTES.map(str::to_owned)),
+        service_labels: LimitsSettings::default().discover_service_name,
+    };
     let router = Router::new()
         .route("/v1/logs", post(export_over_http))
-        .route(SERVER_PATH, post(export_over_http))
+        .route("/otlp/v1/logs", post(export_over_http))
         .route(GRPC_PATH, post(export_over_grpc))
-        .with_state(Receiver { forwarder: forwarder.clone(), bodies: Bodies::default() });
-    for port in [settings.http_listen_port, settings.grpc_listen_port] {
+        .with_state(Arc::new(exports));
+    let mut ports = vec![settings.http_listen_port, settings.grpc_listen_port];
+    ports.dedup();
+    for port in ports {
         serve(settings.server(port), router.clone(), TargetKind::Otlp, job).await?;
     }
     Ok(())
 }
 
 async fn export_over_http(
-    State(receiver): State<Receiver>,
+    State(exports): State<Arc<Exports>>,
     headers: HeaderMap,
     body: Body,
 ) -> Result<Response, Refusal> {
-    let (body, _held) = receiver.bodies.read(body).await?;
-    Ok(receiver.forward(&headers, body).await.map(Body::from))
+    let is_json = is_json(&headers);
+    let encoding = header(&headers, "content-encoding").into_owned();
+    let receiver = Arc::clone(&exports.receiver);
+    receiver
+        .receive(&headers, body, move |body| exports.decode(&decompress(body, &encoding)?, is_json))
+        .await?;
+    let (content_type, empty) =
+        if is_json { ("application/json", "{}") } else { ("application/x-protobuf", "") };
+    Ok(([(CONTENT_TYPE, content_type)], empty).into_response())
 }
 
-async fn export_over_grpc(State(receiver): State<Receiver>, mut headers: HeaderMap, body: Body) -> Response {
-    let forwarded = async {
-        let (body, _held) = receiver.bodies.read(body).await?;
-        let message = unframe(body, &mut headers)?;
-        Ok::<_, Refusal>(receiver.forward(&headers, message).await)
+async fn export_over_grpc(State(exports): State<Arc<Exports>>, headers: HeaderMap, body: Body) -> Response {
+    let encoding = header(&headers, "grpc-encoding").into_owned();
+    let receiver = Arc::clone(&exports.receiver);
+    let decode = move |body: Bytes| {
+        let (message, is_compressed) = read_frame(&body)?;
+        exports.decode(&decompress(message, if is_compressed { &encoding } else { "" })?, false)
     };
-    let mut response = match forwarded.await {
-        Ok(answer) if answer.status().is_success() => grpc_success(answer.body()),
-        Ok(answer) if is_protobuf(answer.headers()) => {
-            // The text of a `google.rpc.Status`.
-            grpc_failure(answer.status(), bytes_field(answer.body(), 2).unwrap_or_default())
-        }
-        Ok(answer) => grpc_failure(answer.status(), answer.body()),
-        Err(refusal) => grpc_failure(refusal.status(), refusal.to_string().as_bytes()),
+    let mut response = match receiver.receive(&headers, body, decode).await {
+        Ok(()) => grpc_success(),
+        Err(refusal) => grpc_failure(&refusal),
     };
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
     response
 }
 
-/// Turns a gRPC call into the body and the headers of the same request over HTTP.
-fn unframe(body: Bytes, headers: &mut HeaderMap) -> Result<Bytes, Refusal> {
-    let invalid = || Refusal::Invalid("the call must have exactly one gRPC message".to_owned());
-    let (&[is_compressed, length @ ..], message) = body.split_first_chunk::<5>().ok_or_else(invalid)?;
-    if u32::from_be_bytes(length) as usize != message.len() {
-        return Err(invalid());
-    }
-    headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/x-protobuf"));
-    headers.remove(CONTENT_ENCODING);
-    if let Some(encoding) = headers.remove("grpc-encoding").filter(|_| is_compressed != 0) {
-        headers.insert(CONTENT_ENCODING, encoding);
-    }
-    Ok(body.slice_ref(message))
-}
-
-fn is_protobuf(headers: &HeaderMap) -> bool {
-    headers.get(CONTENT_TYPE).is_some_and(|value| value.as_bytes().starts_with(b"application/x-protobuf"))
-}
-
-fn grpc_success(message: &[u8]) -> Response {
-    let (mut framed, mut trailers) = (vec![0], HeaderMap::new());
-    framed.put_u32(message.len() as u32);
-    framed.put_slice(message);
+fn grpc_success() -> Response {
+    let mut trailers = HeaderMap::new();
     trailers.insert("grpc-status", HeaderValue::from(0));
-    let frames = [Frame::data(Bytes::from(framed)), Frame::trailers(trailers)].map(Ok::<_, Infallible>);
+    let frames =
+        [Frame::data(Bytes::from_static(&EMPTY_FRAME)), Frame::trailers(trailers)].map(Ok::<_, Infallible>);
     Response::new(Body::new(StreamBody::new(futures_util::stream::iter(frames))))
 }
 
-fn grpc_failure(status: StatusCode, text: &[u8]) -> Response {
-    let code = match status.as_u16() {
-        // PERMISSION_DENIED.
-        403 => 7,
-        // RESOURCE_EXHAUSTED.
-        413 => 8,
-        // UNAVAILABLE is the status that every exporter retries.
-        408 | 429 | 500.. => 14,
+fn grpc_failure(refusal: &Refusal) -> Response {
+    let code = match refusal {
         // INVALID_ARGUMENT.
-        _ => 3,
+        Refusal::Invalid(_) => 3,
+        // RESOURCE_EXHAUSTED.
+        Refusal::TooLarge => 8,
+        // UNIMPLEMENTED.
+        Refusal::Unsupported(_) => 12,
+        // UNAVAILABLE is the status that every exporter retries.
+        Refusal::Busy => 14,
     };
-    let text = String::from_utf8_lossy(&text[..text.len().min(MAX_STATUS_BYTES)]);
+    let text = refusal.to_string();
     let mut response = Response::new(Body::empty());
     response.headers_mut().insert("grpc-status", HeaderValue::from(code));
-    if let Ok(text) = HeaderValue::try_from(percent_encode(text.trim())) {
+    if let Ok(text) =
+        HeaderValue::try_from(percent_encode(&text[..text.floor_char_boundary(MAX_STATUS_BYTES)]))
+    {
         response.headers_mut().insert("grpc-message", text);
     }
     response

@@ -5,7 +5,7 @@
 mod acceptance;
 mod events;
 mod messages;
-mod otlp;
 mod positions;
+mod receivers;
 mod recipes;
 mod surroundings;

@@ -1,6 +1,6 @@
 //! Errors that reject the labels of a stream, with the messages that clients expect.
 
-use super::parse::InvalidLabelText;
+use larch_decode::InvalidLabelText;
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum LabelError {

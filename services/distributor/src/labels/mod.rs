@@ -1,10 +1,9 @@
-//! Parses and normalizes the labels of a stream.
+//! Checks and normalizes the labels of a stream.
 
 mod error;
-mod lex;
-mod parse;
 
 use larch_api::INTERNAL_LABELS;
+use larch_decode::{InvalidLabelText, MAX_LABELS, parse_labels};
 use larch_ingest_rules::RuleSet;
 use larch_logql::service_name;
 use larch_types::{Labels, quote_into, quoted};
@@ -14,8 +13,6 @@ use crate::pushed::PushedLabels;
 use crate::service_name::SERVICE_NAME;
 
 pub(crate) use error::LabelError;
-pub(crate) use parse::parse_labels;
-use parse::{InvalidLabelText, MAX_LABELS};
 
 /// Label of backfilled streams. Clients cannot set it.
 const BACKFILL: &str = "__backfill__";

@@ -99,15 +99,6 @@ fn refused() {
     assert_eq!(found, "couldn't parse labels: 1:6: parse error: invalid UTF-8 rune");
 }
 
-#[test]
-fn characters_as_go_quotes_them() {
-    for (c, want) in
-        [('\'', r"'\''"), ('"', "'\"'"), ('\n', r"'\n'"), ('\u{200b}', r"'\u200b'"), ('日', "'日'")]
-    {
-        assert_eq!(lex::quoted_char(c), want);
-    }
-}
-
 fn text(text: &str) -> PushedLabels {
     PushedLabels::Text(Bytes::copy_from_slice(text.as_bytes()))
 }

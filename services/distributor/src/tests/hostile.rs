@@ -7,6 +7,7 @@ use bytes::Bytes;
 use futures_util::future::{join, join_all};
 use futures_util::{StreamExt, stream};
 use http::Request;
+use larch_decode::wire::{pair, request_of, text};
 use larch_limits::{LabelRules, LimitsSettings, PolicyLimits, PriorityStream};
 use larch_types::{ByteSize, ErrorKind, Span};
 use opentelemetry_proto::tonic::common::v1::InstrumentationScope;
@@ -16,7 +17,6 @@ use serde_json::{Map, Value, json};
 use tower::ServiceExt;
 
 use super::harness::{Answer, JSON, OTLP, PROTOBUF, TestDistributor, TestOptions, V1, with_distributor};
-use crate::decode::otlp::wire::{pair, request_of, text};
 use crate::settings::DistributorSettings;
 
 const OTHER: (&str, &str) = ("x-scope-orgid", "u");

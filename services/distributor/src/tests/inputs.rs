@@ -11,6 +11,7 @@ use expect_test::expect;
 use flate2::write::GzEncoder;
 use http::{HeaderMap, Request};
 use http_body_util::BodyExt;
+use larch_decode::wire::{pair, request_of, text};
 use larch_limits::{BlockedUntil, LimitsSettings};
 use larch_types::{ByteSize, Span, Timestamp};
 use opentelemetry_proto::tonic::collector::logs::v1::ExportLogsServiceResponse;
@@ -23,7 +24,6 @@ use tower::ServiceExt;
 
 use super::harness::{TestDistributor, TestOptions, with_distributor};
 use super::mutations;
-use crate::decode::otlp::wire::{pair, request_of, text};
 use crate::fuzz::fuzz_otlp_grpc;
 use crate::settings::{DistributorSettings, InputSettings};
 

@@ -4,6 +4,7 @@ use std::io::Write;
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
+use larch_decode::wire::{pair, request_of, text};
 use larch_limits::LimitsSettings;
 use larch_proto::Failure;
 use larch_types::{ErrorKind, Span};
@@ -13,7 +14,6 @@ use opentelemetry_proto::tonic::logs::v1::LogRecord;
 use prost::Message;
 
 use super::harness::{Answer, JSON, OTLP, PROTOBUF, TestDistributor, TestOptions, with_distributor};
-use crate::decode::otlp::wire::{pair, request_of, text};
 
 fn answer(status: u16, text: &str) -> Answer {
     Answer { status, text: text.to_owned() }

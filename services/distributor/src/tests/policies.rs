@@ -6,6 +6,7 @@ use axum::Extension;
 use axum::body::Body;
 use http::Request;
 use larch_api::{Authority, Denial, SharedAuthority};
+use larch_decode::wire::{pair, request_of, text};
 use larch_logql::parse_any_selector;
 use larch_proto::{AccessPolicy, Selector};
 use larch_types::{ErrorKind, TenantId};
@@ -18,7 +19,6 @@ use tower::ServiceExt;
 use super::grpc::{call, message, stream};
 use super::harness::{JSON, OTLP, PROTOBUF, TestDistributor, TestOptions, V1, with_distributor};
 use super::snappy_block;
-use crate::decode::otlp::wire::{pair, request_of, text};
 
 const REFUSAL: &str = "is outside the selectors that the credential may write";
 

@@ -1,32 +1,27 @@
 //! Receives Loki's push API. A push is answered after its lines are on disk.
 
-mod decode;
 #[cfg(test)]
 mod tests;
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use axum::Router;
 use axum::body::Body;
 use axum::extract::State;
 use axum::routing::{get, post};
-use http::header::{CONTENT_ENCODING, CONTENT_TYPE};
+use bytes::Bytes;
 use http::{HeaderMap, StatusCode};
-use larch_pipeline::Stream;
-use larch_runtime::{ServerSettings, ServerTlsSettings};
-use larch_types::{InvalidSetting, Section, Span, TenantId};
+use larch_decode::decompress::snappy;
+use larch_decode::pushed::{PushedEntry, PushedLabels, PushedStream, PushedTime};
+use larch_decode::{Dialect, Unmetered, read_json, read_protobuf};
+use larch_runtime::{BufferPool, ServerSettings, ServerTlsSettings};
+use larch_types::{InvalidSetting, Section, Span};
 use serde::{Deserialize, Serialize};
-use tokio::sync::Semaphore;
 
-pub use self::decode::fuzz_pushed_body;
-use self::decode::{Format, PushedLine, PushedStream, decode};
-use super::lines::{OVERHEAD_BYTES, check_labels, weight};
-use super::listener::{Bodies, DEFAULT_CONNECTIONS, Refusal, serve};
-use crate::intake::{Entry, Feed, Job, LabelMap, TENANT_LABEL, TargetKind};
-
-/// Below the timeout of Promtail and Alloy, which is 10 s, so that they see the reason.
-const STORE_TIMEOUT: Duration = Duration::from_secs(8);
+use super::lines::{check_labels, without_newline};
+use super::listener::{DEFAULT_CONNECTIONS, Refusal, serve};
+use super::receiver::{Receiver, SIZE_BOUND, allowance, decompress, header, is_json};
+use crate::intake::{Job, LabelMap, TargetKind};
 
 /// The `loki_push_api` block of a job.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -93,28 +88,12 @@ impl PushSettings {
     }
 }
 
-struct Receiver {
-    settings: PushSettings,
-    job: Job,
-    feed: Feed,
-    bodies: Bodies,
-    /// Even a tiny body can expand to the largest size, so only one is decoded at a time.
-    decoder: Arc<Semaphore>,
-}
-
 pub(super) async fn start(settings: &PushSettings, job: &Job) -> Result<(), String> {
-    let receiver = Receiver {
-        settings: settings.clone(),
-        job: job.clone(),
-        feed: job.feed("push"),
-        bodies: Bodies::default(),
-        decoder: Arc::new(Semaphore::new(1)),
-    };
     let router = Router::new()
         .route("/loki/api/v1/push", post(push))
         .route("/promtail/api/v1/raw", post(push_raw))
         .route("/ready", get(async || "ready"))
-        .with_state(Arc::new(receiver));
+        .with_state(Receiver::new(job, "push", settings.labels.clone(), settings.use_incoming_timestamp));
     serve(settings.server(), router, TargetKind::Push, job).await
 }
 
@@ -123,9 +102,16 @@ async fn push(
     headers: HeaderMap,
     body: Body,
 ) -> Result<StatusCode, Refusal> {
-    let is_json =
-        header(&headers, CONTENT_TYPE.as_str()).to_ascii_lowercase().starts_with("application/json");
-    receiver.receive(if is_json { Format::Json } else { Format::Protobuf }, &headers, body).await
+    let is_json = is_json(&headers);
+    let encoding = header(&headers, "content-encoding").into_owned();
+    let decode = move |body| {
+        let body = decompress(body, &encoding)?;
+        if is_json {
+            return Ok(read_json(&body, Dialect::V1, &allowance())?);
+        }
+        Ok(read_protobuf(&snappy(&body, SIZE_BOUND, &Unmetered, &BufferPool::new(0))?, &allowance())?)
+    };
+    receiver.receive(&headers, body, decode).await.map(|()| StatusCode::NO_CONTENT)
 }
 
 async fn push_raw(
@@ -133,61 +119,19 @@ async fn push_raw(
     headers: HeaderMap,
     body: Body,
 ) -> Result<StatusCode, Refusal> {
-    receiver.receive(Format::Raw, &headers, body).await
+    let encoding = header(&headers, "content-encoding").into_owned();
+    let decode = move |body| split_lines(&decompress(body, &encoding)?);
+    receiver.receive(&headers, body, decode).await.map(|()| StatusCode::NO_CONTENT)
 }
 
-fn header<'a>(headers: &'a HeaderMap, name: &str) -> std::borrow::Cow<'a, str> {
-    String::from_utf8_lossy(headers.get(name).map_or(&[], |value| value.as_bytes()))
-}
-
-impl Receiver {
-    async fn receive(
-        self: Arc<Self>,
-        format: Format,
-        headers: &HeaderMap,
-        body: Body,
-    ) -> Result<StatusCode, Refusal> {
-        let tenant = Some(header(headers, "X-Scope-OrgID")).filter(|tenant| !tenant.is_empty());
-        let tenant = tenant.map(|tenant| tenant.parse::<TenantId>()).transpose();
-        let tenant = tenant.map_err(|error| Refusal::Invalid(format!("X-Scope-OrgID: {error}")))?;
-        let encoding = header(headers, CONTENT_ENCODING.as_str()).to_ascii_lowercase();
-        let (body, held) = self.bodies.read(body).await?;
-        let store = async {
-            let turn = Arc::clone(&self.decoder).acquire_owned().await.or(Err(Refusal::Busy))?;
-            let receiver = Arc::clone(&self);
-            // The work keeps its turn even if the client hangs up.
-            let work = move || {
-                let _turn = turn;
-                let streams = decode(&body, format, &encoding)?;
-                let labels = streams.iter().flat_map(|stream| &stream.labels);
-                let label_bytes: usize =
-                    labels.map(|(name, value)| OVERHEAD_BYTES + name.len() + value.len()).sum();
-                let entries = receiver.entries(streams, tenant.as_ref());
-                drop((body, held));
-                let room =
-                    receiver.bodies.reserve(label_bytes + entries.iter().map(weight).sum::<usize>())?;
-                Ok::<_, Refusal>((entries, room))
-            };
-            let (entries, _room) = self.job.env.compute(work).await.or(Err(Refusal::Busy))??;
-            // In one record, so that a retry cannot repeat a part of the push.
-            self.feed.store(entries, None).await.or(Err(Refusal::Busy))
-        };
-        tokio::time::timeout(STORE_TIMEOUT, store).await.or(Err(Refusal::Busy))??;
-        Ok(StatusCode::NO_CONTENT)
+/// One stream without labels, with an entry for each line that is not empty.
+fn split_lines(body: &Bytes) -> Result<Vec<PushedStream>, Refusal> {
+    let allowance = allowance();
+    let mut entries = Vec::new();
+    for line in body.split(|byte| *byte == b'\n').map(without_newline).filter(|line| !line.is_empty()) {
+        allowance.take_one()?;
+        let line = body.slice_ref(line);
+        entries.push(PushedEntry { time: PushedTime::MISSING, line, metadata: Vec::new(), record: 0 });
     }
-
-    fn entries(&self, streams: Vec<PushedStream>, tenant: Option<&TenantId>) -> Vec<Entry> {
-        let mut entries = Vec::new();
-        for PushedStream { mut labels, lines } in streams {
-            labels.remove(TENANT_LABEL);
-            labels.extend(tenant.map(|tenant| (TENANT_LABEL.to_owned(), tenant.as_str().to_owned())));
-            labels.extend(self.settings.labels.clone());
-            let Some(stream) = self.job.relabel(labels).map(Stream::new) else { continue };
-            for PushedLine { timestamp, text, metadata } in lines {
-                let timestamp = timestamp.filter(|_| self.settings.use_incoming_timestamp);
-                entries.push(Entry { stream: Arc::clone(&stream), timestamp, line: text, metadata });
-            }
-        }
-        entries
-    }
+    Ok(vec![PushedStream { labels: PushedLabels::Pairs(Vec::new()), entries }])
 }

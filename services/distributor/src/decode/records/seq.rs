@@ -8,6 +8,7 @@
 use std::fmt;
 
 use bytes::Bytes;
+use larch_decode::Key;
 use larch_ingest_rules::IngestRules;
 use serde::de::{DeserializeSeed, Deserializer, Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
 
@@ -16,7 +17,6 @@ use super::lines::{filled_lines, is_indented_object};
 use super::object::{Member, ObjectSeed, find, read_object, unquoted};
 use super::template::render;
 use crate::decode::DecodeError;
-use crate::decode::seeds::Key;
 
 const LEVEL: &str = "level";
 const MESSAGE: &str = "message";
