@@ -1,5 +1,7 @@
 //! Reads the keys of a stage. Every error has the line and the path of its key.
 
+use std::cell::RefCell;
+
 use larch_config::{Node, Problem, switch};
 use larch_types::{ByteSize, Span, quoted};
 
@@ -10,11 +12,12 @@ use crate::pattern::Pattern;
 pub(crate) struct Keys<'a> {
     node: &'a Node,
     path: String,
+    warnings: &'a RefCell<Vec<Problem>>,
 }
 
 impl<'a> Keys<'a> {
-    pub(crate) fn new(node: &'a Node, path: String) -> Self {
-        Self { node, path }
+    pub(crate) fn new(node: &'a Node, path: String, warnings: &'a RefCell<Vec<Problem>>) -> Self {
+        Self { node, path, warnings }
     }
 
     pub(crate) fn problem(&self, text: impl Into<String>) -> Problem {
@@ -25,15 +28,15 @@ impl<'a> Keys<'a> {
         self.get(key).as_ref().unwrap_or(self).problem(text)
     }
 
-    /// Checks that this is a mapping without other keys.
+    /// Checks that this is a mapping, and warns of other keys. Promtail ignores them, so many working files have one.
     pub(crate) fn allow(&self, known: &[&str]) -> Result<(), Problem> {
-        let Some((_, unknown)) = self.entries()?.into_iter().find(|(key, _)| !known.contains(key)) else {
-            return Ok(());
-        };
-        Err(unknown.problem(match known {
-            [] => "unknown key; this stage has none".to_owned(),
-            _ => format!("unknown key; use one of {}", known.join(", ")),
-        }))
+        for (_, unknown) in self.entries()?.into_iter().filter(|(key, _)| !known.contains(key)) {
+            self.warnings.borrow_mut().push(unknown.problem(match known {
+                [] => "unknown key, which is ignored; this stage has none".to_owned(),
+                _ => format!("unknown key, which is ignored; use one of {}", known.join(", ")),
+            }));
+        }
+        Ok(())
     }
 
     pub(crate) fn get(&self, key: &str) -> Option<Self> {
@@ -157,6 +160,6 @@ impl<'a> Keys<'a> {
     }
 
     fn below(&self, key: &str, node: &'a Node) -> Self {
-        Self { node, path: format!("{}.{key}", self.path) }
+        Self { node, path: format!("{}.{key}", self.path), warnings: self.warnings }
     }
 }

@@ -1,5 +1,6 @@
 //! Builds the stages of a job from its configuration.
 
+use std::cell::RefCell;
 use std::sync::Arc;
 
 use larch_config::{Node, Problem};
@@ -43,6 +44,8 @@ impl Default for Options<'_> {
 #[derive(Debug)]
 pub struct Pipeline {
     pub(crate) steps: Vec<Step>,
+    /// The keys that it ignores.
+    pub warnings: Vec<Problem>,
 }
 
 #[derive(Debug)]
@@ -59,8 +62,9 @@ impl Pipeline {
         counters: &Arc<Counters>,
     ) -> Result<Arc<Self>, Problem> {
         let builder = Builder { max_bytes: options.max_line_bytes, local_zone: options.local_zone, counters };
+        let warnings = RefCell::default();
         let mut steps = match stages {
-            Some(stages) => builder.list(&Keys::new(stages, "pipeline_stages".to_owned()))?,
+            Some(stages) => builder.list(&Keys::new(stages, "pipeline_stages".to_owned(), &warnings))?,
             None => Vec::new(),
         };
         let is_framing = |step: &Step| step.name == "cri" || step.name == "docker";
@@ -71,7 +75,7 @@ impl Pipeline {
         if options.detects_framing && !steps.iter().any(is_framing) {
             steps.insert(0, Step::new("framing", Framing::new(Runtime::Any, builder.max_bytes, counters)));
         }
-        Ok(Arc::new(Self { steps }))
+        Ok(Arc::new(Self { steps, warnings: warnings.into_inner() }))
     }
 }
 

@@ -196,6 +196,7 @@ fn job_setup(job: &JobSettings, settings: &Settings, counters: &Arc<Counters>) -
         pipelines: pipelines.collect::<Result<_, _>>().map_err(|problem| problem.to_string())?,
         format: job.format(&settings.limits_config),
         names_services: job.own.detect_service_name,
+        tails_from_end: job.own.tail_from_end,
     })
 }
 

@@ -14,9 +14,19 @@ fn problem(stages: &str) -> String {
 fn an_error_has_its_line_and_path() {
     let stages =
         "- cri: {}\n- match:\n    selector: '{a=\"b\"}'\n    stages:\n      - output:\n          sorce: a\n";
+    assert_eq!(problem(stages), "agent.yaml:6: pipeline_stages.1.match.stages.0.output: `source` is missing");
+}
+
+#[test]
+fn stray_keys_only_warn() {
+    let stages = parse_yaml("agent.yaml", "- docker: {a: b}\n- regex: {expression: x, sorce: y}").unwrap();
+    let pipeline = Pipeline::new(Some(&stages), Options::default(), &Arc::default()).unwrap();
     assert_eq!(
-        problem(stages),
-        "agent.yaml:6: pipeline_stages.1.match.stages.0.output.sorce: unknown key; use one of source"
+        Vec::from_iter(pipeline.warnings.iter().map(ToString::to_string)),
+        [
+            "agent.yaml:1: pipeline_stages.0.docker.a: unknown key, which is ignored; this stage has none",
+            "agent.yaml:2: pipeline_stages.1.regex.sorce: unknown key, which is ignored; use one of expression, source",
+        ]
     );
 }
 

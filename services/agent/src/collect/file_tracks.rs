@@ -91,6 +91,7 @@ impl FileTracks {
         let disk = Arc::clone(&self.disk);
         let mut listings = Listings::new(&*disk);
         for (job, targets) in &mut self.targets {
+            let is_first_scan = !targets.is_searched;
             let found = targets.find(&mut listings, moment.now);
             for lane in lanes.iter().filter(|lane| lane.job.name == *job) {
                 let outlet = &mut outlets[lane.client];
@@ -111,6 +112,10 @@ impl FileTracks {
                     track.set_access(access);
                     track.tail.set_matched(rotated.get(path).cloned().unwrap_or_default());
                     track.tail.import(origin.imports);
+                    // If the ledger knows the job, a new file has appeared since, and all its lines are new.
+                    if lane.job.tails_from_end && is_first_scan && known.is_empty() {
+                        track.tail.start_at_end(origin.imports, &lane.surroundings(moment));
+                    }
                     track.poll(moment, Duration::ZERO, outlet);
                     self.tracks.push(track);
                 }

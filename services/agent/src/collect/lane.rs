@@ -21,6 +21,8 @@ pub(crate) struct JobSetup {
     pub(crate) format: Format,
     /// Whether files get the label `service_name` from their path.
     pub(crate) names_services: bool,
+    /// Whether the files of its first scan are read from their end.
+    pub(crate) tails_from_end: bool,
 }
 
 pub(super) struct Lane {

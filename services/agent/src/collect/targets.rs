@@ -29,6 +29,8 @@ pub(super) struct Targets {
     by_discovery: BTreeMap<String, Published>,
     /// With the end of their grace.
     removed: Vec<(Target, Monotonic)>,
+    /// Whether [`Self::find`] has run.
+    pub(super) is_searched: bool,
 }
 
 #[derive(Default)]
@@ -70,6 +72,7 @@ impl Targets {
 
     /// The existing paths that may be opened. Of two targets with the same file, the first gives the labels.
     pub(super) fn find(&mut self, listings: &mut Listings<'_>, now: Monotonic) -> BTreeMap<PathBuf, Access> {
+        self.is_searched = true;
         self.removed.retain(|(_, end)| now < *end);
         let mut found = BTreeMap::new();
         for target in self.current() {

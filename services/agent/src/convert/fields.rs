@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 
 use larch_types::ByteSize;
-use serde_json::Value as Json;
+use serde_json::{Value as Json, json};
 
 use super::syntax::{Attribute, Block, Expr};
 
@@ -21,15 +21,19 @@ const SHARED_BLOCKS: [(&str, &str); 5] = [
 
 /// Everything that is not translated, by line.
 #[derive(Debug, Default)]
-pub(super) struct Notes(RefCell<BTreeSet<(usize, String)>>);
+pub(super) struct Notes {
+    omissions: RefCell<BTreeSet<(usize, String)>>,
+    /// Parts that are translated, but behave differently.
+    pub(super) remarks: RefCell<BTreeSet<&'static str>>,
+}
 
 impl Notes {
     pub(super) fn add(&self, line: usize, text: impl Into<String>) {
-        self.0.borrow_mut().insert((line, text.into()));
+        self.omissions.borrow_mut().insert((line, text.into()));
     }
 
     pub(super) fn into_sorted(self) -> impl Iterator<Item = (usize, String)> {
-        self.0.into_inner().into_iter()
+        self.omissions.into_inner().into_iter()
     }
 
     /// `known` lists attributes and blocks, with spaces between them. `a` is copied, `a:b` is copied to the key `b`, and
@@ -89,13 +93,37 @@ pub(super) fn evaluate(expression: &Expr) -> Option<Json> {
         Expr::Reference(name) if name == "constants.hostname" => "${HOSTNAME}".into(),
         Expr::Call(function, arguments) => match (function.as_str(), arguments.as_slice()) {
             ("sys.env" | "env", [name]) => format!("${{{}}}", text_of(name)?).into(),
-            ("coalesce", [variable @ Expr::Call(..), Expr::Literal(Json::String(default))]) => {
-                format!("{}:-{default}}}", text_of(variable)?.strip_suffix('}')?).into()
-            }
+            ("coalesce", alternatives) => coalesce(alternatives)?,
             _ => return None,
         },
         Expr::Reference(_) | Expr::Other => return None,
     })
+}
+
+/// The first value that is not empty. `coalesce(sys.env("A"), sys.env("B"), "c")` becomes `${A:-${B:-c}}`.
+fn coalesce(alternatives: &[Expr]) -> Option<Json> {
+    let (first, others) = alternatives.split_first()?;
+    let value = evaluate(first)?;
+    let variable = value.as_str().and_then(|text| text.strip_prefix("${")?.strip_suffix('}'));
+    match variable.filter(|name| !name.contains(['$', ':'])) {
+        _ if others.is_empty() => Some(value),
+        // This one is never empty.
+        Some("HOSTNAME") => Some(value),
+        Some(name) => {
+            let default = match coalesce(others)? {
+                Json::String(text) => text,
+                Json::Number(number) => number.to_string(),
+                _ => return None,
+            };
+            let is_one_variable =
+                default.starts_with("${") && default.ends_with('}') && !default.contains("}$");
+            (is_one_variable || !default.contains('}')).then(|| format!("${{{name}:-{default}}}").into())
+        }
+        None if [json!(null), json!(""), json!(0), json!(false), json!([]), json!({})].contains(&value) => {
+            coalesce(others)
+        }
+        None => Some(value),
+    }
 }
 
 fn text_of(expression: &Expr) -> Option<String> {

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use serde_json::{Value as Json, json};
 
 use super::fields::{Map, Notes, evaluate, insert_filled};
+use super::otelcol;
 use super::stages::{copy_beside_stages, rule_as_stage, rules, stages};
 use super::syntax::{Attribute, Block, Expr};
 
@@ -33,8 +34,10 @@ pub(super) struct Targets {
 pub(super) struct Route {
     pub(super) rules: Vec<Json>,
     pub(super) stages: Vec<Json>,
-    /// The ids of `loki.write` components.
+    /// The ids of the components that become clients.
     pub(super) writers: BTreeSet<String>,
+    /// Whether Alloy would have wrapped the records of OTLP in JSON.
+    is_wrapped: bool,
 }
 
 impl<'a> Graph<'a> {
@@ -147,7 +150,7 @@ impl<'a> Graph<'a> {
     /// The routes from a source. Routes that differ only in their client are one.
     pub(super) fn routes(&self, source: &Block) -> Vec<Route> {
         let mut routes = Vec::new();
-        if let Some(receivers) = source.attribute("forward_to") {
+        if let Some(receivers) = otelcol::receivers_of(source) {
             self.follow(receivers, &Route::default(), 0, &mut routes);
         }
         routes
@@ -162,19 +165,40 @@ impl<'a> Graph<'a> {
             let mut route = route.clone();
             let component = self.resolve(receiver).filter(|_| depth < MAX_PATH);
             match component.map(|component| (component.name.as_str(), component)) {
-                Some(("loki.write", component)) => add_route(routes, route.clone(), component.id()),
+                Some(("loki.write" | "otelcol.exporter.otlphttp", component)) => {
+                    add_route(routes, route.clone(), component.id())
+                }
                 Some(("loki.process", component)) => {
                     copy_beside_stages(component, "forward_to:", self.notes);
+                    if route.is_wrapped {
+                        let text = "these stages expect the JSON of otelcol.exporter.loki, but get the body of each record";
+                        self.notes.add(component.line, text);
+                    }
                     route.stages.extend(stages(component, self.notes));
                 }
                 Some(("loki.relabel", component)) => self.add_rules(component, &mut route),
-                _ => {
-                    let text = "`forward_to` has a receiver other than loki.process, loki.relabel and loki.write, or a circle";
-                    self.notes.add(receivers.line, text);
+                Some((name, component))
+                    if name.starts_with("otelcol.") && otelcol::receivers_of(component).is_some() =>
+                {
+                    otelcol::pass(component, self.notes);
+                    route.is_wrapped |= name == "otelcol.exporter.loki";
+                }
+                Some((_, component)) => {
+                    self.notes.add(
+                        receivers.line,
+                        format!("logs go to {}, which has no equivalent", component.id()),
+                    );
+                    continue;
+                }
+                None => {
+                    self.notes.add(
+                        receivers.line,
+                        "logs go to something that is no component of this file, or a circle",
+                    );
                     continue;
                 }
             }
-            if let Some(next) = component.and_then(|component| component.attribute("forward_to")) {
+            if let Some(next) = component.and_then(otelcol::receivers_of) {
                 self.follow(next, &route, depth + 1, routes);
             }
         }

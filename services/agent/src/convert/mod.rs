@@ -6,6 +6,7 @@
 
 mod fields;
 mod graph;
+mod otelcol;
 mod sources;
 mod stages;
 mod syntax;
@@ -51,8 +52,9 @@ pub(crate) fn convert(from: Format, file_name: &str, text: &str) -> Result<Conve
         syntax::parse(text).map_err(|error| format!("{file_name}:{}: {}", error.line, error.text))?;
     let notes = fields::Notes::default();
     let settings = sources::translate(&graph::Graph::new(&blocks, &notes));
+    let remarks: String = notes.remarks.take().iter().map(|remark| format!("# Note: {remark}\n")).collect();
     let untranslated: Vec<String> =
         notes.into_sorted().map(|(line, text)| format!("{file_name}:{line}: {text}")).collect();
     let comments: String = untranslated.iter().map(|note| format!("# Not translated: {note}\n")).collect();
-    Ok(Conversion { yaml: comments + &larch_config::to_yaml(&settings), untranslated })
+    Ok(Conversion { yaml: comments + &remarks + &larch_config::to_yaml(&settings), untranslated })
 }

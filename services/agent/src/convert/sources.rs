@@ -6,6 +6,7 @@ use serde_json::{Value as Json, json};
 
 use super::fields::{Map, Notes, insert_filled, size_to_number};
 use super::graph::{Graph, Targets};
+use super::otelcol;
 use super::syntax::Block;
 
 /// The attributes that [`Graph`] reads.
@@ -49,7 +50,9 @@ pub(super) fn translate(graph: &Graph<'_>) -> Map {
     let mut clients = Vec::new();
     for component in graph.components {
         let id = component.id();
-        if writers.contains(&id) {
+        if writers.contains(&id) && component.name != "loki.write" {
+            clients.extend(otelcol::client(component, notes));
+        } else if writers.contains(&id) {
             clients.extend(endpoints(component, notes));
         } else if !translated.contains(&id)
             && !graph.is_reached(component)
@@ -63,9 +66,7 @@ pub(super) fn translate(graph: &Graph<'_>) -> Map {
 
 fn reason_for(component: &str) -> &'static str {
     match component.split('.').next() {
-        _ if component == "otelcol.receiver.otlp" => {
-            "is not translated; add a job with `otlp: {}` to receive logs"
-        }
+        _ if component == "otelcol.receiver.otlp" => "is not about logs; keep Alloy for it",
         Some("prometheus" | "pyroscope" | "mimir") => "is not about logs; keep Alloy for it",
         _ => "has no equivalent, or no translated source uses it",
     }
@@ -79,9 +80,12 @@ fn sources(graph: &Graph<'_>, component: &Block) -> Option<Vec<Source>> {
         keys: Map::from_iter([(key.to_owned(), settings.into())]),
         rules: graph.relabel_rules(component),
     };
+    if component.name == "otelcol.receiver.otlp" {
+        return Some(vec![receiver("otlp", otelcol::receiver(component, notes)?)]);
+    }
     Some(match component.name.strip_prefix("loki.source.")? {
         "file" => {
-            let keys = copy("encoding decompression file_watch: file_match:");
+            let keys = copy("encoding decompression tail_from_end file_watch: file_match:");
             graph
                 .targets(component, "targets", 0)
                 .into_iter()
@@ -91,6 +95,10 @@ fn sources(graph: &Graph<'_>, component: &Block) -> Option<Vec<Source>> {
         "kubernetes" => {
             copy("clustering:");
             pods(graph, component)
+        }
+        "kubernetes_events" => {
+            let settings = copy("namespaces log_format job_name client: clustering:");
+            vec![receiver("kubernetes_events", events(component, settings, notes))]
         }
         "docker" => docker(graph, component, &copy("host: refresh_interval: labels")),
         "journal" => {
@@ -123,6 +131,15 @@ fn sources(graph: &Graph<'_>, component: &Block) -> Option<Vec<Source>> {
         }
         _ => return None,
     })
+}
+
+/// Adds Alloy's default labels, and the credentials.
+fn events(component: &Block, mut settings: Map, notes: &Notes) -> Map {
+    let job = settings.shift_remove("job_name").unwrap_or_else(|| component.name.clone().into());
+    settings.insert("labels".to_owned(), json!({"job": job, "instance": component.id()}));
+    settings
+        .extend(component.blocks_named("client").flat_map(|client| notes.copy(client, "kubeconfig_file")));
+    settings
 }
 
 fn discovered(targets: Targets, more_keys: &Map) -> Source {

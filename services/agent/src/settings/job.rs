@@ -43,6 +43,8 @@ pub(crate) struct JobFields {
     pub(crate) join_stack_traces: bool,
     /// Gives files the label `service_name` from their path.
     pub(crate) detect_service_name: bool,
+    /// Skips the lines that files have when the job first starts.
+    pub(crate) tail_from_end: bool,
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -73,6 +75,8 @@ impl Section for JobFields {
             let key = format!("relabel_configs.{index}");
             rule.check().map_err(|error| InvalidSetting { key, reason: error.to_string() })?;
         }
+        let skips_archives = self.tail_from_end && self.decompression.enabled;
+        ensure(!skips_archives, "tail_from_end", "contradicts decompression: compressed files do not grow")?;
         let is_known = self.encoding.is_empty() || self.encoding().is_some();
         ensure(is_known, "encoding", "is unknown: use a name such as UTF-16LE, ISO-8859-1 or Shift_JIS")
     }
@@ -108,7 +112,10 @@ impl JobSettings {
         if reader.problems.len() == earlier_problems {
             job.check_sources(reader, node, path);
         }
-        reader.problems.extend(job.pipeline(&LimitSettings::default(), &Arc::default()).err());
+        match job.pipeline(&LimitSettings::default(), &Arc::default()) {
+            Ok(pipeline) => reader.warnings.extend(pipeline.warnings.iter().cloned()),
+            Err(problem) => reader.problems.push(problem),
+        }
         job
     }
 

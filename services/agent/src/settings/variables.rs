@@ -1,4 +1,4 @@
-//! Replaces `${NAME}` and `${NAME:-default}` in a configuration file.
+//! Replaces `${NAME}` and `${NAME:-default}` in a configuration file. The default may be another variable.
 
 use larch_config::{Environment, Origin, Problem, expand_environment};
 
@@ -12,14 +12,16 @@ pub(crate) fn expand_variables(
     requested: Option<bool>,
     environment: &Environment,
 ) -> Result<String, Problem> {
+    if requested == Some(false) {
+        return Ok(text.to_owned());
+    }
+    let text = choose_among_nested(text, environment);
     match requested {
-        Some(false) => Ok(text.to_owned()),
-        Some(true) => {
+        Some(_) => {
             // YAML allows no NUL, so it can stand in for the dollar.
             let hide =
                 |text: String, digit: char| text.replace(&format!("${{{digit}"), &format!("\0{{{digit}"));
-            Ok(expand_environment(name, &('0'..='9').fold(text.to_owned(), hide), environment)?
-                .replace('\0', "$"))
+            Ok(expand_environment(name, &('0'..='9').fold(text, hide), environment)?.replace('\0', "$"))
         }
         None => {
             let expand = |(index, line): (usize, &str)| {
@@ -29,6 +31,22 @@ pub(crate) fn expand_variables(
             text.split_inclusive('\n').enumerate().map(expand).collect()
         }
     }
+}
+
+/// Reduces `${A:-${B:-c}}` to `${A}` if that is not empty, and otherwise to `${B:-c}`.
+fn choose_among_nested(text: &str, environment: &Environment) -> String {
+    let mut text = text.to_owned();
+    // The last one is the innermost, so its default ends at the next brace.
+    while let Some(at) = text.rfind(":-${")
+        && let Some(start) = text[..at].rfind("${").filter(|start| !text[*start..at].contains(['}', '\n']))
+        && let Some(length) = text[at..].find('}').filter(|length| text[at + length..].starts_with("}}"))
+    {
+        let variable = &text[start + 2..at];
+        let is_set = environment.get(variable).is_some_and(|value| !value.is_empty());
+        let chosen = if is_set { format!("${{{variable}}}") } else { text[at + 2..=at + length].to_owned() };
+        text.replace_range(start..at + length + 2, &chosen);
+    }
+    text
 }
 
 fn expand_capitals(line: &str, environment: &Environment) -> Result<String, String> {
@@ -70,6 +88,13 @@ mod tests {
         };
         check(r"${ORG} ${1} ${low} ${NO:-d} \\d", None, r"acme ${1} ${low} d \\d");
         check(r"${ORG} ${1} ${low} ${NO} \\d", Some(true), r"acme ${1} x  \d");
+        for requested in [None, Some(true)] {
+            check(
+                "${NO:-${ORG:-${NONE:-d}}} ${ORG:-${NO}} {a: ${NO:-${NONE:-d}}}",
+                requested,
+                "acme acme {a: d}",
+            );
+        }
         check("${ORG}", Some(false), "${ORG}");
         check("# ${NO}\na: ${NO}", None, "a.yaml:2: the variable NO is not set");
     }

@@ -124,3 +124,18 @@ async fn the_positions_fill_the_gaps_of_a_damaged_ledger() {
         assert_eq!(lines, ["a", "b", "c"], "{rows}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn tail_from_end_skips_only_the_lines_from_before_the_first_start() {
+    let temporary = tempfile::tempdir().unwrap();
+    let folder = temporary.path();
+    for (name, text) in [("app.log.1", "a\n"), ("app.log", "b\nc\nunfinished"), ("known.log", "d\ne\n")] {
+        write(folder, &format!("logs/{name}"), text);
+    }
+    prepare(folder, "*.log*", "  tail_from_end: true", &[("known.log", 2)]);
+    assert_eq!(send(folder).await, ["unfinished", "e"]);
+
+    write(folder, "logs/known.log", "d\ne\nf\n");
+    write(folder, "logs/new.log", "g\n");
+    assert_eq!(send(folder).await, ["f", "g"]);
+}

@@ -2,6 +2,7 @@
 //!
 //! A tail has the file at the path, and the earlier files that are not finished yet. It reads the oldest first.
 
+mod end;
 mod update;
 
 use std::ffi::OsStr;
