@@ -1,3 +1,4 @@
+# Note: otelcol.exporter.loki wraps each record in JSON, with the labels job, instance and level. The agent stores it as Larch does: the body is the line, service_name is a label, and attributes are structured metadata. Adapt your queries.
 clients:
   - url: http://larch:3100/loki/api/v1/push
     batchsize: 524288
@@ -123,3 +124,21 @@ scrape_configs:
     loki_push_api:
       server:
         http_listen_port: 3500
+  - job_name: loki.source.file.new_lines
+    static_configs:
+      - labels:
+          __path__: /var/log/big.log
+    tail_from_end: true
+  - job_name: loki.source.kubernetes_events.cluster
+    kubernetes_events:
+      namespaces:
+        - shop
+      log_format: json
+      labels:
+        job: loki.source.kubernetes_events
+        instance: loki.source.kubernetes_events.cluster
+  - job_name: otelcol.receiver.otlp.apps
+    otlp:
+      listen_address: "127.0.0.1"
+      http_listen_port: 14318
+      grpc_listen_port: 14318

@@ -60,7 +60,7 @@ async fn each_count_is_a_row_that_is_the_same_after_a_restart() {
     let folder = tempfile::tempdir().unwrap();
     let now = Env::system().clock.now().to_string();
     let scheduled = json!({
-        "metadata": {"namespace": "shop", "name": "s", "uid": "s"},
+        "metadata": {"namespace": "shop", "name": "web-1.7b", "uid": "s"},
         "involvedObject": {"kind": "Pod", "name": "web-1"},
         "reason": "Scheduled", "type": "Normal", "message": "assigned", "reportingComponent": "scheduler",
         "eventTime": "2026-03-04T05:00:00.000001Z", "series": {"count": 2, "lastObservedTime": "2026-03-04T05:06:07.500000Z"},
@@ -82,7 +82,12 @@ async fn each_count_is_a_row_that_is_the_same_after_a_restart() {
     let rows = collect(folder.path(), 7).await;
     let shown: String =
         rows.iter().map(|row| format!("{row}\n")).filter(|row| !row.contains("OOMKilled")).collect();
-    expect![[r#""#]].assert_eq(&shown);
+    expect![[r#"
+        {job="kubernetes-events", level="info", namespace="shop", service_name="kubernetes-events"} 2026-03-04T05:06:07.500000123Z "name=web-1 kind=Pod reportingcontroller=scheduler reason=Scheduled type=Normal count=2 msg=assigned"
+        {job="kubernetes-events", level="warn", namespace="shop", service_name="kubernetes-events"} 2026-03-04T05:06:08.245719615Z "name=web-1 kind=Pod reason=Failed type=Warning count=1 msg=\"no image \\\"web\\\"\""
+        {job="kubernetes-events", level="warn", namespace="shop", service_name="kubernetes-events"} 2026-03-04T05:06:08.890738719Z "name=web-1 kind=Pod reason=Failed type=Warning count=1 msg=\"no image \\\"web\\\"\""
+        {job="kubernetes-events", level="warn", namespace="shop", service_name="kubernetes-events"} 2026-03-04T05:06:08.890738719Z "name=web-1 kind=Pod reason=Failed type=Warning count=2 msg=\"no image \\\"web\\\"\""
+    "#]].assert_eq(&shown);
     let kills = Vec::from_iter(rows.iter().filter(|row| row.contains("OOMKilled")));
     let text = "name=db-0 kind=Pod sourcehost=node-2 reason=OOMKilled type=Warning msg=";
     assert!(matches!(kills[..], [kill] if kill.contains(text)), "{kills:?}");

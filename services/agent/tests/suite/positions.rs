@@ -133,9 +133,10 @@ async fn tail_from_end_skips_only_the_lines_from_before_the_first_start() {
         write(folder, &format!("logs/{name}"), text);
     }
     prepare(folder, "*.log*", "  tail_from_end: true", &[("known.log", 2)]);
-    assert_eq!(send(folder).await, ["unfinished", "e"]);
+    assert_eq!(send(folder).await, ["e"]);
 
+    write(folder, "logs/app.log", "b\nc\nunfinished line\n");
     write(folder, "logs/known.log", "d\ne\nf\n");
     write(folder, "logs/new.log", "g\n");
-    assert_eq!(send(folder).await, ["f", "g"]);
+    assert_eq!(send(folder).await, ["unfinished line", "f", "g"]);
 }

@@ -79,7 +79,13 @@ async fn json_may_be_as_sloppy_as_for_the_server() {
         let body = [start.as_bytes(), line, br#""]]}]}"#].concat();
         assert_eq!(post(address, "/loki/api/v1/push", &[JSON], &body), 204, "{label}");
     }
-    expect![[r#""#]].assert_eq(&recorder.rows(4, folder.path()).await);
+    expect![[r#"
+        {case="7"} 1970-01-01T00:00:01.000000003Z "number"
+        {case="emoji"} 1970-01-01T00:00:01.000000001Z "half ���"
+        {case="latin"} 1970-01-01T00:00:01Z "gr�n"
+        {case="tab"} 1970-01-01T00:00:01.000000002Z "a\tb"
+    "#]]
+    .assert_eq(&recorder.rows(4, folder.path()).await);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -102,5 +108,9 @@ async fn otlp_passes_the_stages_and_outlasts_an_outage_and_a_kill() {
 
     let recorder = Recorder::start().await;
     let _process = start(folder.path(), OTLP_JOB, &recorder.address.to_string());
-    expect![[r#""#]].assert_eq(&recorder.rows(3, folder.path()).await);
+    expect![[r#"
+        "acme" {service_name="shop", site="east"} host_name=h severity_text=WARN 1970-01-01T00:00:05Z "http password=***"
+        {service_name="shop", site="east"} host_name=h severity_text=WARN 1970-01-01T00:00:05.000000001Z "grpc password=***"
+        {service_name="unknown_service", site="east"} 1970-01-01T00:00:07Z "json"
+    "#]].assert_eq(&recorder.rows(3, folder.path()).await);
 }

@@ -49,7 +49,7 @@ pub(super) fn line(event: &Event, format: LogFormat) -> String {
 }
 
 /// The time of the last occurrence. Most events have whole seconds, and two can have the same text. So the part below the
-/// precision comes from the event's uid.
+/// precision comes from the event's identity.
 pub(super) fn timestamp(event: &Event) -> Option<Timestamp> {
     let observed =
         event.series.as_ref().and_then(|series| series.last_observed_time.as_ref()).map(|time| time.0);
@@ -58,8 +58,16 @@ pub(super) fn timestamp(event: &Event) -> Option<Timestamp> {
         .or(event.event_time.as_ref().map(|time| time.0))
         .or(event.metadata.creation_timestamp.as_ref().map(|time| time.0))?;
     let precision = if time.subsec_nanosecond() == 0 { NANOS_PER_SECOND } else { 1000 };
-    let offset = xxh3_64(event.metadata.uid.as_deref().unwrap_or_default().as_bytes()) % precision;
+    let offset = identity(event) % precision;
     i64::try_from(time.as_nanosecond() + i128::from(offset)).ok().map(Timestamp::from_nanos)
+}
+
+/// Kubernetes ends a name with the nanoseconds of the first occurrence, as in `web-1.18a3f0c2b7d41e59`. These keep the events of
+/// one second in order. Other events get a hash of their uid.
+fn identity(event: &Event) -> u64 {
+    let suffix = event.metadata.name.as_deref().and_then(|name| name.rsplit_once('.'));
+    let nanos = suffix.and_then(|(_, digits)| u64::from_str_radix(digits, 16).ok());
+    nanos.unwrap_or_else(|| xxh3_64(event.metadata.uid.as_deref().unwrap_or_default().as_bytes()))
 }
 
 fn logfmt_value(value: &Value) -> String {
