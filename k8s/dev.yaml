@@ -49,6 +49,18 @@ metadata:
     app.kubernetes.io/name: larch-agent
     app.kubernetes.io/version: 0.1.0
 ---
+# Source: larch/templates/events.yaml
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: larch-events
+  namespace: larch
+  labels:
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch-events
+    app.kubernetes.io/version: 0.1.0
+---
 # Source: larch/templates/agent.yaml
 apiVersion: v1
 kind: ConfigMap
@@ -76,7 +88,7 @@ data:
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: larch-config-f73036e105
+  name: larch-config-92aa3f2b56
   namespace: larch
   labels:
     app.kubernetes.io/instance: larch
@@ -94,6 +106,8 @@ data:
     ingester:
       wal:
         replay_memory_ceiling: 256MB
+    limits_config:
+      max_global_streams_per_user: 50000
     memberlist:
       cluster_label: larch/larch
       join_members:
@@ -132,6 +146,29 @@ data:
   overrides.yaml: |
     overrides: {}
 ---
+# Source: larch/templates/events.yaml
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: larch-events-config
+  namespace: larch
+  labels:
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch-events
+    app.kubernetes.io/version: 0.1.0
+data:
+  config.yaml: |
+    clients:
+    - external_labels:
+        cluster: dev
+      name: larch
+      url: http://larch.larch:3100/loki/api/v1/push
+    server:
+      health_check_target: false
+      http_listen_address: 0.0.0.0
+      http_listen_port: 9080
+---
 # Source: larch/templates/agent.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -143,6 +180,18 @@ metadata:
     app.kubernetes.io/name: larch
     app.kubernetes.io/version: 0.1.0
 rules: [{ apiGroups: [""], resources: [pods], verbs: [get, list, watch] }]
+---
+# Source: larch/templates/events.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: larch-larch-events
+  labels:
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
+rules: [{ apiGroups: [""], resources: [events, pods], verbs: [list, watch] }]
 ---
 # Source: larch/templates/agent.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -156,6 +205,19 @@ metadata:
     app.kubernetes.io/version: 0.1.0
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: larch-larch-agent }
 subjects: [{ kind: ServiceAccount, name: larch-agent, namespace: larch }]
+---
+# Source: larch/templates/events.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: larch-larch-events
+  labels:
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
+roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: larch-larch-events }
+subjects: [{ kind: ServiceAccount, name: larch-events, namespace: larch }]
 ---
 # Source: larch/templates/network.yaml
 apiVersion: v1
@@ -461,6 +523,93 @@ spec:
           path: /var/lib/docker/containers
         name: host-1
 ---
+# Source: larch/templates/events.yaml
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: larch-events
+  namespace: larch
+  labels:
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch-events
+    app.kubernetes.io/version: 0.1.0
+spec:
+  replicas: 1
+  selector:
+    matchLabels:
+      app.kubernetes.io/instance: larch
+      app.kubernetes.io/name: larch-events
+  template:
+    metadata:
+      annotations:
+        larch/config: ab694f9e4d
+      labels:
+        app.kubernetes.io/instance: larch
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: larch-events
+        app.kubernetes.io/version: 0.1.0
+    spec:
+      containers:
+      - args:
+        - --config.file=/etc/larch-agent/config.yaml
+        - --state-dir=/var/lib/larch-agent
+        - --kubernetes-events
+        command:
+        - larch-agent
+        env:
+        - name: HOSTNAME
+          valueFrom:
+            fieldRef:
+              fieldPath: spec.nodeName
+        image: ghcr.io/larch-db/larch:0.1.0
+        imagePullPolicy: IfNotPresent
+        name: agent
+        ports:
+        - containerPort: 9080
+          name: http-metrics
+        readinessProbe:
+          httpGet:
+            path: /ready
+            port: http-metrics
+          periodSeconds: 5
+        resources:
+          limits:
+            memory: 128Mi
+          requests:
+            cpu: 10m
+            memory: 32Mi
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+        volumeMounts:
+        - mountPath: /etc/larch-agent
+          name: config
+          readOnly: true
+        - mountPath: /var/lib/larch-agent
+          name: state
+      enableServiceLinks: false
+      nodeSelector:
+        kubernetes.io/os: linux
+      securityContext:
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 10001
+        runAsNonRoot: true
+        runAsUser: 10001
+        seccompProfile:
+          type: RuntimeDefault
+      serviceAccountName: larch-events
+      volumes:
+      - configMap:
+          name: larch-events-config
+        name: config
+      - emptyDir: {}
+        name: state
+---
 # Source: larch/templates/guard.yaml
 apiVersion: apps/v1
 kind: Deployment
@@ -653,7 +802,7 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-f73036e105
+              name: larch-config-92aa3f2b56
           - configMap:
               name: larch-overrides
       - emptyDir: {}
@@ -778,7 +927,7 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-f73036e105
+              name: larch-config-92aa3f2b56
           - configMap:
               name: larch-overrides
       - emptyDir: {}
@@ -902,7 +1051,7 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-f73036e105
+              name: larch-config-92aa3f2b56
           - configMap:
               name: larch-overrides
       - emptyDir: {}
@@ -1026,7 +1175,7 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-f73036e105
+              name: larch-config-92aa3f2b56
           - configMap:
               name: larch-overrides
       - emptyDir: {}
@@ -1150,7 +1299,7 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-f73036e105
+              name: larch-config-92aa3f2b56
           - configMap:
               name: larch-overrides
       - emptyDir: {}
@@ -1287,7 +1436,7 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-f73036e105
+              name: larch-config-92aa3f2b56
           - configMap:
               name: larch-overrides
 ---
@@ -1416,6 +1565,6 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-f73036e105
+              name: larch-config-92aa3f2b56
           - configMap:
               name: larch-overrides

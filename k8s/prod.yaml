@@ -16,9 +16,8 @@ metadata:
     app.kubernetes.io/version: 0.1.0
 spec:
   podSelector:
-    matchLabels:
-      app.kubernetes.io/instance: larch
-      app.kubernetes.io/name: larch-agent
+    matchLabels: { app.kubernetes.io/instance: "larch" }
+    matchExpressions: [{ key: app.kubernetes.io/name, operator: In, values: [larch-agent, larch-events] }]
   policyTypes: [Ingress]
   ingress:
     - ports: [{ port: 9080 }]
@@ -59,9 +58,8 @@ spec:
     - ports: [{ port: 3100 }]
       from:
         - podSelector:
-            matchLabels:
-              app.kubernetes.io/name: larch-agent
-              app.kubernetes.io/instance: larch
+            matchLabels: { app.kubernetes.io/instance: "larch" }
+            matchExpressions: [{ key: app.kubernetes.io/name, operator: In, values: [larch-agent, larch-events] }]
     - ports: [{ port: 3100 }, { port: 9095 }, { port: 7946, protocol: UDP }]
       from:
         - podSelector:
@@ -187,6 +185,18 @@ metadata:
     app.kubernetes.io/version: 0.1.0
 automountServiceAccountToken: false
 ---
+# Source: larch/templates/agent-key.yaml
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: larch-agent-key
+  namespace: larch
+  labels:
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
+---
 # Source: larch/templates/agent.yaml
 apiVersion: v1
 kind: ServiceAccount
@@ -197,6 +207,30 @@ metadata:
     app.kubernetes.io/instance: larch
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: larch-agent
+    app.kubernetes.io/version: 0.1.0
+---
+# Source: larch/templates/events.yaml
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: larch-events
+  namespace: larch
+  labels:
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch-events
+    app.kubernetes.io/version: 0.1.0
+---
+# Source: larch/templates/agent-key.yaml
+apiVersion: v1
+kind: Secret
+metadata:
+  name: larch-agent-key
+  namespace: larch
+  labels:
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
     app.kubernetes.io/version: 0.1.0
 ---
 # Source: larch/templates/agent.yaml
@@ -228,7 +262,7 @@ data:
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: larch-config-4dff6bcd2e
+  name: larch-config-9d151e2544
   namespace: larch
   labels:
     app.kubernetes.io/instance: larch
@@ -250,6 +284,8 @@ data:
     ingester:
       wal:
         replay_memory_ceiling: 4096MB
+    limits_config:
+      max_global_streams_per_user: 50000
     memberlist:
       cluster_label: larch/larch
       join_members:
@@ -284,6 +320,31 @@ data:
   overrides.yaml: |
     overrides: {}
 ---
+# Source: larch/templates/events.yaml
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: larch-events-config
+  namespace: larch
+  labels:
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch-events
+    app.kubernetes.io/version: 0.1.0
+data:
+  config.yaml: |
+    clients:
+    - bearer_token_file: /etc/larch-key/key
+      external_labels:
+        cluster: prod
+      name: larch
+      tenant_id: kubernetes
+      url: http://larch.larch:3100/loki/api/v1/push
+    server:
+      health_check_target: false
+      http_listen_address: 0.0.0.0
+      http_listen_port: 9080
+---
 # Source: larch/templates/agent.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -295,6 +356,18 @@ metadata:
     app.kubernetes.io/name: larch
     app.kubernetes.io/version: 0.1.0
 rules: [{ apiGroups: [""], resources: [pods], verbs: [get, list, watch] }]
+---
+# Source: larch/templates/events.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: larch-larch-events
+  labels:
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
+rules: [{ apiGroups: [""], resources: [events, pods], verbs: [list, watch] }]
 ---
 # Source: larch/templates/agent.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -308,6 +381,46 @@ metadata:
     app.kubernetes.io/version: 0.1.0
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: larch-larch-agent }
 subjects: [{ kind: ServiceAccount, name: larch-agent, namespace: larch }]
+---
+# Source: larch/templates/events.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: larch-larch-events
+  labels:
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
+roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: larch-larch-events }
+subjects: [{ kind: ServiceAccount, name: larch-events, namespace: larch }]
+---
+# Source: larch/templates/agent-key.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: larch-agent-key
+  namespace: larch
+  labels:
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
+rules: [{ apiGroups: [""], resources: [secrets], resourceNames: [larch-agent-key], verbs: [get, patch] }]
+---
+# Source: larch/templates/agent-key.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: larch-agent-key
+  namespace: larch
+  labels:
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
+roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: larch-agent-key }
+subjects: [{ kind: ServiceAccount, name: larch-agent-key, namespace: larch }]
 ---
 # Source: larch/templates/network.yaml
 apiVersion: v1
@@ -621,7 +734,104 @@ spec:
           - key: agent-key
             path: key
           optional: true
-          secretName: larch-access
+          secretName: larch-agent-key
+---
+# Source: larch/templates/events.yaml
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: larch-events
+  namespace: larch
+  labels:
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch-events
+    app.kubernetes.io/version: 0.1.0
+spec:
+  replicas: 1
+  selector:
+    matchLabels:
+      app.kubernetes.io/instance: larch
+      app.kubernetes.io/name: larch-events
+  template:
+    metadata:
+      annotations:
+        larch/config: 5cafc4698f
+      labels:
+        app.kubernetes.io/instance: larch
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: larch-events
+        app.kubernetes.io/version: 0.1.0
+    spec:
+      containers:
+      - args:
+        - --config.file=/etc/larch-agent/config.yaml
+        - --state-dir=/var/lib/larch-agent
+        - --kubernetes-events
+        command:
+        - larch-agent
+        env:
+        - name: HOSTNAME
+          valueFrom:
+            fieldRef:
+              fieldPath: spec.nodeName
+        image: ghcr.io/larch-db/larch:0.1.0
+        imagePullPolicy: IfNotPresent
+        name: agent
+        ports:
+        - containerPort: 9080
+          name: http-metrics
+        readinessProbe:
+          httpGet:
+            path: /ready
+            port: http-metrics
+          periodSeconds: 5
+        resources:
+          limits:
+            memory: 512Mi
+          requests:
+            cpu: 50m
+            memory: 64Mi
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+        volumeMounts:
+        - mountPath: /etc/larch-agent
+          name: config
+          readOnly: true
+        - mountPath: /var/lib/larch-agent
+          name: state
+        - mountPath: /etc/larch-key
+          name: key
+          readOnly: true
+      enableServiceLinks: false
+      nodeSelector:
+        kubernetes.io/os: linux
+      securityContext:
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 10001
+        runAsNonRoot: true
+        runAsUser: 10001
+        seccompProfile:
+          type: RuntimeDefault
+      serviceAccountName: larch-events
+      volumes:
+      - configMap:
+          name: larch-events-config
+        name: config
+      - emptyDir: {}
+        name: state
+      - name: key
+        secret:
+          items:
+          - key: agent-key
+            path: key
+          optional: true
+          secretName: larch-agent-key
 ---
 # Source: larch/templates/guard.yaml
 apiVersion: apps/v1
@@ -841,7 +1051,7 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-4dff6bcd2e
+              name: larch-config-9d151e2544
           - configMap:
               name: larch-overrides
       - emptyDir: {}
@@ -983,7 +1193,7 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-4dff6bcd2e
+              name: larch-config-9d151e2544
           - configMap:
               name: larch-overrides
       - emptyDir: {}
@@ -1125,7 +1335,7 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-4dff6bcd2e
+              name: larch-config-9d151e2544
           - configMap:
               name: larch-overrides
       - emptyDir: {}
@@ -1266,7 +1476,7 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-4dff6bcd2e
+              name: larch-config-9d151e2544
           - configMap:
               name: larch-overrides
       - emptyDir: {}
@@ -1408,7 +1618,7 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-4dff6bcd2e
+              name: larch-config-9d151e2544
           - configMap:
               name: larch-overrides
       - emptyDir: {}
@@ -1609,7 +1819,7 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-4dff6bcd2e
+              name: larch-config-9d151e2544
           - configMap:
               name: larch-overrides
       - name: access-file
@@ -1756,7 +1966,7 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-4dff6bcd2e
+              name: larch-config-9d151e2544
           - configMap:
               name: larch-overrides
       - name: access-file
@@ -1764,6 +1974,78 @@ spec:
           items:
           - key: access.yaml
             path: access.yaml
+          secretName: larch-access
+---
+# Source: larch/templates/agent-key.yaml
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: larch-agent-key-0f1d1efe8f
+  namespace: larch
+  labels:
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
+spec:
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/instance: larch
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: larch
+        app.kubernetes.io/version: 0.1.0
+        larch/job: agent-key
+    spec:
+      automountServiceAccountToken: true
+      containers:
+      - command:
+        - larchctl
+        - agent-key
+        - larch
+        - larch-agent-key
+        - kubernetes
+        - --addr
+        - http://larch:3100
+        env:
+        - name: LARCH_TOKEN_FILE
+          value: /etc/larch-key/key
+        image: ghcr.io/larch-db/larch:0.1.0
+        imagePullPolicy: IfNotPresent
+        name: agent-key
+        resources:
+          limits:
+            memory: 128Mi
+          requests:
+            cpu: 10m
+            memory: 32Mi
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+        volumeMounts:
+        - mountPath: /etc/larch-key
+          name: key
+          readOnly: true
+      enableServiceLinks: false
+      restartPolicy: OnFailure
+      securityContext:
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 10001
+        runAsNonRoot: true
+        runAsUser: 10001
+        seccompProfile:
+          type: RuntimeDefault
+      serviceAccountName: larch-agent-key
+      volumes:
+      - name: key
+        secret:
+          items:
+          - key: admin-key
+            path: key
           secretName: larch-access
 ---
 # Source: larch/templates/network.yaml
@@ -1836,9 +2118,8 @@ metadata:
     app.kubernetes.io/version: 0.1.0
 spec:
   selector:
-    matchLabels:
-      app.kubernetes.io/instance: larch
-      app.kubernetes.io/name: larch-agent
+    matchLabels: { app.kubernetes.io/instance: "larch" }
+    matchExpressions: [{ key: app.kubernetes.io/name, operator: In, values: [larch-agent, larch-events] }]
   podMetricsEndpoints:
     - port: http-metrics
       relabelings: [{ sourceLabels: [__meta_kubernetes_pod_node_name], targetLabel: instance }]

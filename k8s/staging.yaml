@@ -16,9 +16,8 @@ metadata:
     app.kubernetes.io/version: 0.1.0
 spec:
   podSelector:
-    matchLabels:
-      app.kubernetes.io/instance: larch
-      app.kubernetes.io/name: larch-agent
+    matchLabels: { app.kubernetes.io/instance: "larch" }
+    matchExpressions: [{ key: app.kubernetes.io/name, operator: In, values: [larch-agent, larch-events] }]
   policyTypes: [Ingress]
   ingress:
     - ports: [{ port: 9080 }]
@@ -45,9 +44,8 @@ spec:
     - ports: [{ port: 3100 }]
       from:
         - podSelector:
-            matchLabels:
-              app.kubernetes.io/name: larch-agent
-              app.kubernetes.io/instance: larch
+            matchLabels: { app.kubernetes.io/instance: "larch" }
+            matchExpressions: [{ key: app.kubernetes.io/name, operator: In, values: [larch-agent, larch-events] }]
     - ports: [{ port: 3100 }, { port: 9095 }, { port: 7946, protocol: UDP }]
       from:
         - podSelector:
@@ -173,6 +171,18 @@ metadata:
     app.kubernetes.io/version: 0.1.0
 automountServiceAccountToken: false
 ---
+# Source: larch/templates/agent-key.yaml
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: larch-agent-key
+  namespace: larch
+  labels:
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
+---
 # Source: larch/templates/agent.yaml
 apiVersion: v1
 kind: ServiceAccount
@@ -183,6 +193,30 @@ metadata:
     app.kubernetes.io/instance: larch
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: larch-agent
+    app.kubernetes.io/version: 0.1.0
+---
+# Source: larch/templates/events.yaml
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: larch-events
+  namespace: larch
+  labels:
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch-events
+    app.kubernetes.io/version: 0.1.0
+---
+# Source: larch/templates/agent-key.yaml
+apiVersion: v1
+kind: Secret
+metadata:
+  name: larch-agent-key
+  namespace: larch
+  labels:
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
     app.kubernetes.io/version: 0.1.0
 ---
 # Source: larch/templates/agent.yaml
@@ -214,7 +248,7 @@ data:
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: larch-config-546e673305
+  name: larch-config-c425e67af8
   namespace: larch
   labels:
     app.kubernetes.io/instance: larch
@@ -234,6 +268,8 @@ data:
     ingester:
       wal:
         replay_memory_ceiling: 2048MB
+    limits_config:
+      max_global_streams_per_user: 50000
     memberlist:
       cluster_label: larch/larch
       join_members:
@@ -268,6 +304,31 @@ data:
   overrides.yaml: |
     overrides: {}
 ---
+# Source: larch/templates/events.yaml
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: larch-events-config
+  namespace: larch
+  labels:
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch-events
+    app.kubernetes.io/version: 0.1.0
+data:
+  config.yaml: |
+    clients:
+    - bearer_token_file: /etc/larch-key/key
+      external_labels:
+        cluster: staging
+      name: larch
+      tenant_id: kubernetes
+      url: http://larch.larch:3100/loki/api/v1/push
+    server:
+      health_check_target: false
+      http_listen_address: 0.0.0.0
+      http_listen_port: 9080
+---
 # Source: larch/templates/agent.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -279,6 +340,18 @@ metadata:
     app.kubernetes.io/name: larch
     app.kubernetes.io/version: 0.1.0
 rules: [{ apiGroups: [""], resources: [pods], verbs: [get, list, watch] }]
+---
+# Source: larch/templates/events.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: larch-larch-events
+  labels:
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
+rules: [{ apiGroups: [""], resources: [events, pods], verbs: [list, watch] }]
 ---
 # Source: larch/templates/agent.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -292,6 +365,46 @@ metadata:
     app.kubernetes.io/version: 0.1.0
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: larch-larch-agent }
 subjects: [{ kind: ServiceAccount, name: larch-agent, namespace: larch }]
+---
+# Source: larch/templates/events.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: larch-larch-events
+  labels:
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
+roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: larch-larch-events }
+subjects: [{ kind: ServiceAccount, name: larch-events, namespace: larch }]
+---
+# Source: larch/templates/agent-key.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: larch-agent-key
+  namespace: larch
+  labels:
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
+rules: [{ apiGroups: [""], resources: [secrets], resourceNames: [larch-agent-key], verbs: [get, patch] }]
+---
+# Source: larch/templates/agent-key.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: larch-agent-key
+  namespace: larch
+  labels:
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
+roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: larch-agent-key }
+subjects: [{ kind: ServiceAccount, name: larch-agent-key, namespace: larch }]
 ---
 # Source: larch/templates/network.yaml
 apiVersion: v1
@@ -605,7 +718,104 @@ spec:
           - key: agent-key
             path: key
           optional: true
-          secretName: larch-access
+          secretName: larch-agent-key
+---
+# Source: larch/templates/events.yaml
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: larch-events
+  namespace: larch
+  labels:
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch-events
+    app.kubernetes.io/version: 0.1.0
+spec:
+  replicas: 1
+  selector:
+    matchLabels:
+      app.kubernetes.io/instance: larch
+      app.kubernetes.io/name: larch-events
+  template:
+    metadata:
+      annotations:
+        larch/config: 890a211607
+      labels:
+        app.kubernetes.io/instance: larch
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: larch-events
+        app.kubernetes.io/version: 0.1.0
+    spec:
+      containers:
+      - args:
+        - --config.file=/etc/larch-agent/config.yaml
+        - --state-dir=/var/lib/larch-agent
+        - --kubernetes-events
+        command:
+        - larch-agent
+        env:
+        - name: HOSTNAME
+          valueFrom:
+            fieldRef:
+              fieldPath: spec.nodeName
+        image: ghcr.io/larch-db/larch:0.1.0
+        imagePullPolicy: IfNotPresent
+        name: agent
+        ports:
+        - containerPort: 9080
+          name: http-metrics
+        readinessProbe:
+          httpGet:
+            path: /ready
+            port: http-metrics
+          periodSeconds: 5
+        resources:
+          limits:
+            memory: 256Mi
+          requests:
+            cpu: 20m
+            memory: 48Mi
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+        volumeMounts:
+        - mountPath: /etc/larch-agent
+          name: config
+          readOnly: true
+        - mountPath: /var/lib/larch-agent
+          name: state
+        - mountPath: /etc/larch-key
+          name: key
+          readOnly: true
+      enableServiceLinks: false
+      nodeSelector:
+        kubernetes.io/os: linux
+      securityContext:
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 10001
+        runAsNonRoot: true
+        runAsUser: 10001
+        seccompProfile:
+          type: RuntimeDefault
+      serviceAccountName: larch-events
+      volumes:
+      - configMap:
+          name: larch-events-config
+        name: config
+      - emptyDir: {}
+        name: state
+      - name: key
+        secret:
+          items:
+          - key: agent-key
+            path: key
+          optional: true
+          secretName: larch-agent-key
 ---
 # Source: larch/templates/guard.yaml
 apiVersion: apps/v1
@@ -821,7 +1031,7 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-546e673305
+              name: larch-config-c425e67af8
           - configMap:
               name: larch-overrides
       - emptyDir: {}
@@ -960,7 +1170,7 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-546e673305
+              name: larch-config-c425e67af8
           - configMap:
               name: larch-overrides
       - emptyDir: {}
@@ -1098,7 +1308,7 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-546e673305
+              name: larch-config-c425e67af8
           - configMap:
               name: larch-overrides
       - emptyDir: {}
@@ -1236,7 +1446,7 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-546e673305
+              name: larch-config-c425e67af8
           - configMap:
               name: larch-overrides
       - emptyDir: {}
@@ -1374,7 +1584,7 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-546e673305
+              name: larch-config-c425e67af8
           - configMap:
               name: larch-overrides
       - emptyDir: {}
@@ -1525,7 +1735,7 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-546e673305
+              name: larch-config-c425e67af8
           - configMap:
               name: larch-overrides
       - name: access-file
@@ -1668,7 +1878,7 @@ spec:
         projected:
           sources:
           - configMap:
-              name: larch-config-546e673305
+              name: larch-config-c425e67af8
           - configMap:
               name: larch-overrides
       - name: access-file
@@ -1676,6 +1886,78 @@ spec:
           items:
           - key: access.yaml
             path: access.yaml
+          secretName: larch-access
+---
+# Source: larch/templates/agent-key.yaml
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: larch-agent-key-0f1d1efe8f
+  namespace: larch
+  labels:
+    app.kubernetes.io/instance: larch
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: larch
+    app.kubernetes.io/version: 0.1.0
+spec:
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/instance: larch
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: larch
+        app.kubernetes.io/version: 0.1.0
+        larch/job: agent-key
+    spec:
+      automountServiceAccountToken: true
+      containers:
+      - command:
+        - larchctl
+        - agent-key
+        - larch
+        - larch-agent-key
+        - kubernetes
+        - --addr
+        - http://larch:3100
+        env:
+        - name: LARCH_TOKEN_FILE
+          value: /etc/larch-key/key
+        image: ghcr.io/larch-db/larch:0.1.0
+        imagePullPolicy: IfNotPresent
+        name: agent-key
+        resources:
+          limits:
+            memory: 128Mi
+          requests:
+            cpu: 10m
+            memory: 32Mi
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+        volumeMounts:
+        - mountPath: /etc/larch-key
+          name: key
+          readOnly: true
+      enableServiceLinks: false
+      restartPolicy: OnFailure
+      securityContext:
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 10001
+        runAsNonRoot: true
+        runAsUser: 10001
+        seccompProfile:
+          type: RuntimeDefault
+      serviceAccountName: larch-agent-key
+      volumes:
+      - name: key
+        secret:
+          items:
+          - key: admin-key
+            path: key
           secretName: larch-access
 ---
 # Source: larch/templates/network.yaml
