@@ -11,6 +11,7 @@ use expect_test::expect;
 use flate2::write::GzEncoder;
 use http::{HeaderMap, Request};
 use http_body_util::BodyExt;
+use larch_decode::fuzz_otlp_grpc;
 use larch_decode::wire::{pair, request_of, text};
 use larch_limits::{BlockedUntil, LimitsSettings};
 use larch_types::{ByteSize, Span, Timestamp};
@@ -24,7 +25,6 @@ use tower::ServiceExt;
 
 use super::harness::{TestDistributor, TestOptions, with_distributor};
 use super::mutations;
-use crate::fuzz::fuzz_otlp_grpc;
 use crate::settings::{DistributorSettings, InputSettings};
 
 const GRPC: &str = "/opentelemetry.proto.collector.logs.v1.LogsService/Export";
