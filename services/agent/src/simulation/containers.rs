@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::{FILES, LOG, Scene, check};
 use crate::intake::Discovered;
 
-const PODS: &str = "
+pub(super) const PODS: &str = "
 clients: [{url: 'http://larch'}]
 scrape_configs:
   - job_name: pods
@@ -21,7 +21,7 @@ fn write_record(scene: &Scene, stream_and_flag: &str, text: &str) {
 }
 
 /// The answer of Kubernetes for pods with these names and values of the label `app`.
-fn pods(pods: &[(&str, &str)]) -> Discovered {
+pub(super) fn pods(pods: &[(&str, &str)]) -> Discovered {
     let target = |(pod, app): &(&str, &str)| {
         [("__path__".to_owned(), format!("/pods/{pod}/*.log")), ("app".to_owned(), (*app).to_owned())].into()
     };
@@ -175,6 +175,21 @@ fn new_files_wait_for_the_api_and_never_bypass_a_rule() {
         scene.publish(pods(&[("a", "secret"), ("b", "cart"), ("c", "secret")])).await;
         scene.wait(1000).await;
         scene.disk.append("/pods/a/0.log", "password\n");
+    });
+}
+
+#[test]
+fn a_first_start_reads_the_files_that_the_kubelet_has_rotated() {
+    let source = "    kubernetes_sd_configs: [{role: pod, files_only: true, log_directory: /none}]";
+    check(&format!("{PODS}{source}"), async |scene| {
+        for name in ["20260101-000001", "20260101-000002"] {
+            scene.write(&format!("/pods/a/0.log.{name}"), 5);
+            scene.wait(1000).await;
+        }
+        scene.disk.compress("/pods/a/0.log.20260101-000001");
+        scene.write("/pods/a/0.log", 5);
+        scene.world.env.sleep(Duration::from_secs(200)).await;
+        scene.publish(pods(&[("a", "shop")])).await;
     });
 }
 

@@ -9,7 +9,7 @@ use super::{FILES, LOG, Scene, check, check_seeds};
 use crate::intake::Entry;
 
 /// Appends this many lines of 10 KiB.
-fn flood(scene: &mut Scene, path: &str, count: usize) {
+pub(super) fn flood(scene: &mut Scene, path: &str, count: usize) {
     let first = scene.expected.len();
     scene
         .write_lines(path, (first..first + count).map(|number| format!("{number} {}", "x".repeat(10 << 10))));
@@ -87,6 +87,52 @@ fn a_revoked_key_loses_nothing() {
         }
         scene.server.accept_all();
     });
+}
+
+#[test]
+fn a_stream_outside_the_selectors_of_the_key_holds_up_nothing() {
+    check(FILES, async |scene| {
+        scene.server.set_rule(|rows| {
+            let refused = rows.extract_if(.., |row| row.line == "foreign").count();
+            Some(match refused {
+                0 => (204, ""),
+                _ => (
+                    403,
+                    "stream '{}' is outside the selectors that the credential may write; refused lines: 3",
+                ),
+            })
+        });
+        scene.disk.append("/log/foreign.log", "foreign\n".repeat(3));
+        scene.write(LOG, 5);
+        scene.world.env.sleep(Duration::from_secs(10)).await;
+        assert_eq!(scene.metric("promtail_dropped_entries_total"), 3);
+        assert_eq!(scene.metric("promtail_sent_entries_total"), 5);
+        flood(scene, LOG, 600);
+        scene.write("/log/foreign.log", 5);
+    });
+}
+
+#[test]
+fn a_line_above_the_burst_size_holds_up_nothing() {
+    for text in [
+        "ingestion rate limit exceeded; this is above the burst size, so send less at once",
+        "Per stream rate limit exceeded; this is above the burst size, so send less at once",
+    ] {
+        check(FILES, async |scene| {
+            scene.server.set_rule(move |rows| {
+                let is_above = rows.iter().map(|row| row.line.len()).sum::<usize>() > 50_000;
+                rows.retain(|_| !is_above);
+                Some(if is_above { (429, text) } else { (204, "") })
+            });
+            scene.write(LOG, 5);
+            scene.disk.append(LOG, format!("{}\n", "x".repeat(60_000)));
+            flood(scene, LOG, 20);
+            scene.write("/log/other.log", 5);
+            scene.world.env.sleep(Duration::from_secs(10)).await;
+            scene.assert_lines(0);
+            assert_eq!(scene.metric("promtail_dropped_entries_total"), 1);
+        });
+    }
 }
 
 #[test]

@@ -115,6 +115,47 @@ impl SimDisk {
         self.remove(path);
     }
 
+    /// Replaces a file with `to`, in the format of this program. As in logrotate, it keeps its time.
+    pub(super) fn compress_with(&self, program: &str, path: &str, to: &str) {
+        let plain = self.content(path);
+        let bytes = match program {
+            "bzip2" => {
+                let mut encoder = bzip2::write::BzEncoder::new(Vec::new(), bzip2::Compression::fast());
+                encoder.write_all(&plain).unwrap();
+                encoder.finish().unwrap()
+            }
+            "xz" => {
+                let options = lzma_rust2::XzOptions::with_preset(0);
+                let mut encoder = lzma_rust2::XzWriter::new(Vec::new(), options).unwrap();
+                encoder.write_all(&plain).unwrap();
+                encoder.finish().unwrap()
+            }
+            "lz4" => {
+                let mut encoder = lz4_flex::frame::FrameEncoder::new(Vec::new());
+                encoder.write_all(&plain).unwrap();
+                encoder.finish().unwrap()
+            }
+            "zstd" => zstd::encode_all(&plain[..], 1).unwrap(),
+            _ => self.gzipped(path),
+        };
+        self.append(to, bytes);
+        let modified = self.state.lock().names[Path::new(path)].0.lock().0.modified;
+        self.state.lock().names[Path::new(to)].0.lock().0.modified = modified;
+        self.remove(path);
+    }
+
+    /// Returns a function that appends to the file, even after it has lost its name.
+    pub(super) fn writer(&self, path: &str) -> impl Fn(&str) + use<> {
+        let file = Arc::clone(&self.state.lock().names[Path::new(path)]);
+        let clock = Arc::clone(&self.clock);
+        move |text| {
+            let (stat, content) = &mut *file.0.lock();
+            content.extend(text.as_bytes());
+            stat.size = content.len() as u64;
+            stat.modified = clock.now().nanos();
+        }
+    }
+
     /// Size of the deleted files that are open.
     pub(super) fn pinned_bytes(&self) -> u64 {
         let stats: Vec<Stat> =

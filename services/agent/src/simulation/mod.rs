@@ -1,8 +1,11 @@
 //! The whole agent in the simulator, with faults. Each scenario runs once undisturbed, and then with random kills.
 
+mod archives;
 mod containers;
+mod deletions;
 mod delivery;
 mod disk;
+mod neighbours;
 mod rotations;
 mod server;
 mod twins;
@@ -130,6 +133,11 @@ impl Scene {
         self.world.wal_dir.power_cut();
         // Its tasks never run again. The stop aborts them after its deadlines, which closes their files.
         Scope::default().spawn("dead", agent.stop());
+    }
+
+    /// Ends the agent as SIGTERM does.
+    async fn stop(&mut self) {
+        self.running.take().unwrap().0.stop().await;
     }
 
     async fn restart(&mut self) {

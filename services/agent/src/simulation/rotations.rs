@@ -284,7 +284,7 @@ fn a_compressed_file_is_overwritten_with_a_shorter_one() {
 }
 
 #[test]
-fn an_idle_file_is_closed_and_continued() {
+fn an_idle_file_is_continued() {
     check(FILES, async |scene| {
         scene.write(LOG, 5);
         scene.wait(700_000).await;

@@ -3,6 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 mod acceptance;
+mod links;
 mod messages;
 mod otlp;
 mod positions;

@@ -114,6 +114,7 @@ struct FakeContainer {
     is_running: bool,
     runs: u32,
     is_history: bool,
+    is_brief: bool,
     log: Vec<Logged>,
 }
 
@@ -124,6 +125,12 @@ struct Host {
     asked: String,
     /// The next request for logs gets no answer.
     is_stuck: bool,
+    /// The actions and ids of all events with a text.
+    events: Vec<(&'static str, &'static str)>,
+    /// Lists of all containers wait, as they do in a busy daemon.
+    is_busy: bool,
+    inspections: usize,
+    followers: usize,
 }
 
 type Daemon = watch::Sender<Host>;
@@ -133,6 +140,9 @@ async fn list(
     Query(query): Query<BTreeMap<String, String>>,
     headers: HeaderMap,
 ) -> String {
+    if !query["filters"].contains("\"id\"") {
+        drop(daemon.subscribe().wait_for(|host| !host.is_busy).await);
+    }
     daemon.send_if_modified(|host| {
         host.asked = format!("{} {:?}", query["filters"], headers.get("authorization"));
         false
@@ -150,6 +160,10 @@ async fn list(
 
 async fn inspect(State(daemon): State<Daemon>, Path(id): Path<String>) -> Result<String, StatusCode> {
     let container = daemon.borrow().containers.get(&id).cloned().ok_or(StatusCode::NOT_FOUND)?;
+    daemon.send_if_modified(|host| {
+        host.inspections += 1;
+        false
+    });
     let finished = if container.is_history { "2001-01-01T00:00:00Z" } else { "2200-01-01T00:00:00Z" };
     let state = json!({"Running": container.is_running, "StartedAt": container.runs.to_string(), "FinishedAt": finished});
     Ok(json!({"State": state, "Config": {"Tty": false}}).to_string())
@@ -159,11 +173,20 @@ async fn logs(
     State(daemon): State<Daemon>,
     Path(id): Path<String>,
     Query(query): Query<BTreeMap<String, i64>>,
-) -> Body {
+) -> Result<Body, StatusCode> {
     if daemon.send_if_modified(|host| std::mem::take(&mut host.is_stuck)) {
         return std::future::pending().await;
     }
+    let container = daemon.borrow().containers.get(&id).cloned().ok_or(StatusCode::NOT_FOUND)?;
     let (since, follows) = (query["since"], query["follow"] == 1);
+    daemon.send_if_modified(|host| {
+        host.followers += 1;
+        false
+    });
+    // Like Docker, it keeps the log open when the container is removed.
+    if container.is_brief {
+        return Ok(response(&container.log, since, false).concat().into());
+    }
     let next = move |(mut changes, id, sent): (watch::Receiver<Host>, String, usize)| async move {
         let is_quiet = |own: &FakeContainer| follows && own.is_running && own.log.len() == sent;
         let host = changes.wait_for(|host| !host.containers.get(&id).is_some_and(is_quiet)).await.ok()?;
@@ -172,13 +195,22 @@ async fn logs(
         drop(host);
         Some((response(&[piece], since, false).concat(), (changes, id, sent + 1)))
     };
-    Body::from_stream(stream::unfold((daemon.subscribe(), id, 0), next).map(Ok::<_, Infallible>))
+    Ok(Body::from_stream(stream::unfold((daemon.subscribe(), id, 0), next).map(Ok::<_, Infallible>)))
 }
 
 async fn events(State(daemon): State<Daemon>) -> Body {
-    let next =
-        async |mut changes: watch::Receiver<Host>| changes.changed().await.ok().map(|()| ("{}\n", changes));
-    Body::from_stream(stream::unfold(daemon.subscribe(), next).map(Ok::<_, Infallible>))
+    let next = async |(mut changes, sent): (watch::Receiver<Host>, usize)| {
+        let mut text = "{}\n".to_owned();
+        if changes.borrow().events.len() == sent {
+            changes.changed().await.ok()?;
+        }
+        let events = changes.borrow().events.clone();
+        for (action, id) in &events[sent..] {
+            text += &format!("{}\n", json!({"Action": action, "Actor": {"ID": id}}));
+        }
+        Some((text, (changes, events.len())))
+    };
+    Body::from_stream(stream::unfold((daemon.subscribe(), 0), next).map(Ok::<_, Infallible>))
 }
 
 fn serve(listener: impl Listener<Addr: std::fmt::Debug>) -> Daemon {
@@ -300,6 +332,30 @@ async fn a_container_that_was_dropped_for_its_port_is_not_read_after_it_stops() 
     change(&daemon, "task", false, &[(1, 10, "kept\n")]);
     assert_eq!(harness.lines_until("kept").await, ["{} kept"]);
     assert_eq!(harness.target(TargetKind::Docker).unwrap().name, "task");
+}
+
+#[tokio::test]
+async fn a_container_that_is_removed_before_the_next_list_is_read_or_reported() {
+    let (harness, daemon) = connect(RULES).await;
+    daemon.send_modify(|host| host.is_busy = true);
+    for (index, name) in ["secret", "brief"].into_iter().enumerate() {
+        let container =
+            FakeContainer { is_brief: true, log: vec![(1, 10, name)], ..FakeContainer::default() };
+        daemon.send_modify(|host| {
+            host.containers.insert(name.to_owned(), container);
+            host.events.push(("create", name));
+        });
+        harness.poll(|_| (daemon.borrow().inspections > index).then_some(())).await;
+        daemon.send_modify(|host| host.events.push(("start", name)));
+        harness.poll(|_| (daemon.borrow().followers > index).then_some(())).await;
+        daemon.send_modify(|host| host.containers.clear());
+    }
+    daemon.send_modify(|host| {
+        host.events.extend([("create", "missed"), ("start", "missed"), ("destroy", "missed")]);
+        host.is_busy = false;
+    });
+    assert_eq!(harness.lines_until("brief").await, [r#"{s="stdout"} brief"#]);
+    harness.poll(|harness| (harness.metric("vanished") == 1).then_some(())).await;
 }
 
 #[tokio::test]

@@ -1,0 +1,111 @@
+//! Files whose names look rotated but are not, and rotated files whose names do not look so.
+
+use super::rotations::go_down;
+use super::{FILES, LOG, Scene, check};
+
+/// Frees the name `app.1.log`, as logrotate's `extension .log` does.
+fn shift(scene: &Scene) {
+    for number in (1..40).rev() {
+        scene.disk.rename(&format!("/log/app.{number}.log"), &format!("/log/app.{}.log", number + 1));
+    }
+}
+
+#[test]
+fn numbered_workers_keep_their_names() {
+    check(&FILES.replace("*.log", "*"), async |scene| {
+        let paths = ["/log/worker", "/log/worker-1", "/log/worker_2", "/log/worker-192.168.100.101"];
+        for round in 0..4 {
+            for path in paths {
+                scene.write_lines(path, [format!("{path} {round}")]);
+                scene.wait(1500).await;
+                if round == 2 {
+                    scene.disk.copy(path);
+                    scene.wait(100).await;
+                    scene.disk.truncate(path);
+                }
+            }
+        }
+        scene.settle().await;
+        for row in scene.server.rows.lock().iter() {
+            assert_eq!(row.labels, format!("{{filename=\"{}\"}}", row.line.split(' ').next().unwrap()));
+        }
+    });
+}
+
+#[test]
+fn a_worker_with_the_same_banner_is_no_copy() {
+    check(&FILES.replace("*.log", "*"), async |scene| {
+        for path in ["/log/worker", "/log/worker-1"] {
+            scene.write_lines(path, ["started".to_owned()]);
+            scene.settle().await;
+        }
+    });
+}
+
+#[test]
+fn a_numbered_neighbour_is_not_sent() {
+    check(&FILES.replace("*.log", "web"), async |scene| {
+        scene.disk.append("/log/web-2", "started\n");
+        scene.write_lines("/log/web", ["started".to_owned()]);
+        for round in 0..6 {
+            scene.wait(2000).await;
+            scene.write("/log/web", 5);
+            scene.disk.append("/log/web-2", "private\n");
+            if round % 2 == 1 {
+                scene.disk.rotate("/log/web");
+                scene.disk.rotate("/log/web-2");
+            }
+        }
+    });
+}
+
+#[test]
+fn copies_keep_the_extension() {
+    for has_old_copy in [false, true] {
+        for pause in [30, 3000] {
+            check(FILES, async |scene| {
+                if has_old_copy {
+                    scene.write("/log/app.1.log", 5);
+                }
+                scene.write(LOG, 5);
+                scene.settle().await;
+                for _ in 0..10 {
+                    scene.write(LOG, 3);
+                    scene.wait(pause).await;
+                    scene.write(LOG, 2);
+                    shift(scene);
+                    scene.disk.append("/log/app.1.log", scene.disk.content(LOG));
+                    scene.wait(pause).await;
+                    scene.disk.truncate(LOG);
+                }
+                scene.wait(400_000).await;
+            });
+        }
+    }
+}
+
+#[test]
+fn files_keep_the_extension_while_the_agent_is_down() {
+    for pattern in ["*.log", "app.log"] {
+        for truncates in [false, true] {
+            check(&FILES.replace("*.log", pattern), async |scene| {
+                scene.write(LOG, 5);
+                scene.settle().await;
+                go_down(scene).await;
+                for _ in 0..3 {
+                    scene.write(LOG, 5);
+                    scene.wait(1000).await;
+                    shift(scene);
+                    if truncates {
+                        scene.disk.append("/log/app.1.log", scene.disk.content(LOG));
+                        scene.disk.truncate(LOG);
+                    } else {
+                        scene.disk.rename(LOG, "/log/app.1.log");
+                    }
+                }
+                scene.write(LOG, 5);
+                scene.start().await;
+            });
+        }
+    }
+}
