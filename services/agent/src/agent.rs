@@ -12,7 +12,7 @@ use tokio::sync::{mpsc, watch};
 use tracing::warn;
 
 use crate::collect::{self, Collector, Control, Inspector, JobSetup, Phase, Setup};
-use crate::files::Disk;
+use crate::files::{Disk, SavedFiles};
 use crate::intake::{Board, Job, Request};
 use crate::ledger::{Book, Ledger};
 use crate::metrics::Metrics;
@@ -46,6 +46,8 @@ pub(crate) struct Outside {
     pub(crate) disk: Arc<dyn Disk>,
     /// `None` keeps no state.
     pub(crate) ledger: Option<Arc<dyn Dir>>,
+    /// Has the unsent rest of deleted files. The lock of the ledger covers it.
+    pub(crate) saved: Option<Arc<dyn Dir>>,
     pub(crate) keeps_positions: bool,
     /// One for each client.
     pub(crate) transports: Vec<Arc<dyn Transport>>,
@@ -144,13 +146,18 @@ impl Agent {
         };
         let (directory, name, scope) =
             (outside.ledger.clone(), settings.ledger_directory(), self.core.clone());
+        let saved = outside.saved.clone();
         let open = move || {
             let opened = directory.map(|directory| Ledger::open(directory, &setup.env, &scope)).transpose();
             let opened =
                 opened.map_err(|error| format!("cannot open the ledger {}: {error}", name.display()))?;
             let (ledger, book) =
                 opened.map_or((None, Book::default()), |(ledger, book)| (Some(ledger), book));
-            Ok::<_, String>((ledger, Box::new(Collector::new(setup, book)?)))
+            let saved =
+                saved.map(|directory| SavedFiles::open(directory, setup.max_pinned_bytes)).transpose();
+            let saved = saved
+                .map_err(|error| format!("cannot open the saved files in {}: {error}", name.display()))?;
+            Ok::<_, String>((ledger, Box::new(Collector::new(setup, book, saved)?)))
         };
         let (ledger, collector) = env.compute(open).await.map_err(|error| error.to_string())??;
         let (scope, control) = (self.core.clone(), Arc::clone(&self.control));
@@ -197,6 +204,7 @@ fn job_setup(job: &JobSettings, settings: &Settings, counters: &Arc<Counters>) -
         pipelines: pipelines.collect::<Result<_, _>>().map_err(|problem| problem.to_string())?,
         format: job.format(&settings.limits_config),
         names_services: job.own.detect_service_name,
+        reads_all_rotated: job.sources.has_container_files(),
     })
 }
 

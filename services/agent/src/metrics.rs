@@ -4,6 +4,7 @@ use larch_telemetry::{Counter, DURATION_BUCKETS, Family, Gauge, Histogram, Regis
 
 /// Why bytes were never sent. Each has a series from the start, so that `increase()` sees the first loss.
 const LOSS_REASONS: [&str; 5] = ["vanished", "truncated", "pinned", "no_labels", "removed_job"];
+const MISSING_REASONS: [&str; 3] = ["vanished", "truncated", "unreadable"];
 
 #[derive(Clone)]
 pub(crate) struct Metrics {
@@ -17,7 +18,9 @@ pub(crate) struct Metrics {
     pub(crate) failed_targets: Family<Counter, 1>,
     pub(crate) file_errors: Family<Counter, 1>,
     pub(crate) lost_bytes: Family<Counter, 1>,
+    pub(crate) missing_files: Family<Counter, 1>,
     pub(crate) pinned_bytes: Gauge,
+    pub(crate) saved_bytes: Gauge,
     pub(crate) ledger_errors: Counter,
     pub(crate) clients: ClientMetrics,
 }
@@ -50,6 +53,13 @@ impl Metrics {
         for reason in LOSS_REASONS {
             lost_bytes.with([reason]);
         }
+        let missing_files = by_reason(
+            "larch_agent_missing_files_total",
+            "Files that may have had lines that were never read.",
+        );
+        for reason in MISSING_REASONS {
+            missing_files.with([reason]);
+        }
         Self {
             read_bytes: path_gauge("promtail_read_bytes_total", "Offset up to which the file is read."),
             file_bytes: path_gauge("promtail_file_bytes_total", "Size of the file."),
@@ -67,6 +77,11 @@ impl Metrics {
             failed_targets: by_reason("promtail_targets_failed_total", "Targets that cannot be used."),
             file_errors: by_reason("larch_agent_file_errors_total", "Problems with files."),
             lost_bytes,
+            missing_files,
+            saved_bytes: gauge(
+                "larch_agent_saved_bytes",
+                "Unsent bytes of files that are copied to the state directory.",
+            ),
             pinned_bytes: gauge("larch_agent_pinned_bytes", "Size of the deleted files that are kept open."),
             ledger_errors: counter(
                 "larch_agent_ledger_errors_total",

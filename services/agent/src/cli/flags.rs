@@ -36,6 +36,7 @@ const WITH_VALUE: &[&str] = &[
     "listen",
     "log.level",
     "positions.file",
+    "rotated-dir",
     "server.http-listen-address",
     "server.http-listen-port",
     "state-dir",
@@ -148,6 +149,12 @@ impl Flags {
     }
 
     fn add_jobs(&self, settings: &mut Settings) -> Result<(), String> {
+        if self.words.is_empty() && self.value("rotated-dir").is_some() {
+            return Err(
+                "--rotated-dir only applies to paths on the command line: set rotated_directories in the job"
+                    .to_owned(),
+            );
+        }
         let docker = self.variable("DOCKER_HOST").unwrap_or("unix:///var/run/docker.sock");
         let jobs = [
             (!self.words.is_empty()).then(|| ("the paths", self.files_recipe())),
@@ -178,8 +185,11 @@ impl Flags {
             };
             json!({"labels": {"job": "files", "host": self.hostname, "__path__": pattern}})
         };
+        let rotated =
+            self.given.iter().filter(|(name, _)| name == "rotated-dir").map(|(_, value)| value.as_str());
         let job = json!({
             "job_name": "files",
+            "rotated_directories": rotated.collect::<Value>(),
             "static_configs": self.words.iter().map(target).collect::<Value>(),
             "detect_framing": true,
             "join_stack_traces": true,
@@ -331,6 +341,7 @@ mod tests {
             ("a.log --label a-b=1", "invalid label"),
             ("a.log --url ftp://a", "invalid server: url"),
             ("a.log --listen a", "invalid port"),
+            ("--journal --rotated-dir old", "--rotated-dir only applies"),
             ("--docker=host", "--docker is a switch"),
         ];
         for (line, start) in cases {

@@ -1,6 +1,9 @@
 //! The life of the process: start, reloads and stop.
 
-use std::io::{ErrorKind, Write};
+use std::fs::Permissions;
+use std::io::{self, ErrorKind, Write};
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -94,9 +97,15 @@ async fn start(flags: &Flags, settings: &Settings, shared: &Shared) -> Result<Ag
         endpoints.iter().map(|endpoint| Arc::clone(endpoint) as _).collect();
     transports.resize(settings.clients.len(), Arc::new(Nowhere));
     let directory = settings.ledger_directory();
-    let ledger = flags.keeps_state().then(|| OsDir::open(&directory)).transpose().map_err(|error| {
+    let not_created = |error| {
         format!("cannot create the ledger {}: {error}: choose a writable --state-dir", directory.display())
-    })?;
+    };
+    let ledger = flags.keeps_state().then(|| OsDir::open(&directory)).transpose().map_err(not_created)?;
+    let saved = flags
+        .keeps_state()
+        .then(|| open_private(&directory.join("saved")))
+        .transpose()
+        .map_err(not_created)?;
     let control = Arc::new(Control::default());
     let woken = Arc::clone(&control);
     let inspector = is_dry_run.then(|| printer(&shared.scope, &control));
@@ -104,6 +113,7 @@ async fn start(flags: &Flags, settings: &Settings, shared: &Shared) -> Result<Ag
         control,
         disk: Arc::new(OsDisk::new(move || woken.notify_event())),
         ledger: ledger.map(|directory| Arc::new(directory) as Arc<dyn Dir>),
+        saved,
         keeps_positions: flags.keeps_state(),
         transports,
         forwarder: Forwarder::new(endpoints),
@@ -120,6 +130,13 @@ async fn start(flags: &Flags, settings: &Settings, shared: &Shared) -> Result<Ag
         info!(jobs = jobs.join(","), ledger = state, "the agent has started");
     }
     Ok(agent)
+}
+
+/// Copies of log files must not be readable for more users than their originals.
+fn open_private(path: &Path) -> io::Result<Arc<dyn Dir>> {
+    let directory = OsDir::open(path)?;
+    std::fs::set_permissions(path, Permissions::from_mode(0o700))?;
+    Ok(Arc::new(directory))
 }
 
 /// Returns the running agent, and whether it has the new settings. Only fails if the old ones no longer work either.

@@ -16,7 +16,7 @@ use super::flow::{Flow, Inspector};
 use super::lane::{JobSetup, Lane, Moment};
 use super::outlet::{LimitSettings, Outlet};
 use super::positions::{self, PositionSettings};
-use crate::files::{Claims, Disk};
+use crate::files::{Claims, Disk, SavedFiles};
 use crate::intake::{Board, Request};
 use crate::ledger::{Book, Imports, Page, Record};
 use crate::metrics::Metrics;
@@ -105,7 +105,7 @@ struct LastTimes {
 
 impl Collector {
     /// Continues the tracks of the book. Blocks while it imports positions.
-    pub(crate) fn new(setup: Setup, mut book: Book) -> Result<Self, String> {
+    pub(crate) fn new(setup: Setup, mut book: Book, saved: Option<SavedFiles>) -> Result<Self, String> {
         let Setup { env, disk, board, metrics, limits, inspector, .. } = setup;
         let moment = Moment { now: env.clock.monotonic(), time: env.clock.now() };
         let mut outlets = Vec::new();
@@ -135,7 +135,7 @@ impl Collector {
         }
         let now = moment.now;
         let mut collector = Self {
-            files: FileTracks::new(Arc::clone(&disk), &metrics, setup.max_pinned_bytes),
+            files: FileTracks::new(Arc::clone(&disk), &metrics, setup.max_pinned_bytes, saved),
             feeds: FeedTracks::new(now),
             env,
             metrics,
@@ -265,10 +265,11 @@ impl Collector {
         self.outlets.iter().map(Outlet::unacked_bytes).sum()
     }
 
-    /// Reports the last losses, and writes the positions.
+    /// Reports the last losses, writes the positions, and saves the unsent lines.
     pub(super) fn finish(&mut self) {
         self.maintain(self.moment());
         self.write_positions();
+        self.files.save_last(&self.outlets);
     }
 
     /// Restores the tracks of the book. The positions file stands in for those that it lacks.
@@ -317,7 +318,10 @@ impl Collector {
         let interval = if self.needs_scan { MIN_SCAN_INTERVAL } else { self.intervals.scan };
         let is_scan_due = is_due(&mut self.last.scan, interval, moment.now);
         if is_scan_due {
-            self.needs_scan = false;
+            // The event may be a deletion.
+            if std::mem::take(&mut self.needs_scan) {
+                self.files.save_deleted();
+            }
             // Discovery may take a while after the start.
             if moment.now.since(self.last.start) > LOOK_BACK.to_std() {
                 self.since = moment.time.minus(LOOK_BACK);

@@ -12,11 +12,11 @@ use super::flow::Flow;
 use super::lane::{Lane, Moment};
 use super::outlet::Outlet;
 use super::targets::Access;
-use crate::files::{Tail, is_out_of_descriptors, service_name};
+use crate::files::{SavePass, Tail, is_out_of_descriptors, is_unsafe_link, service_name};
 use crate::intake::{Target, TargetKind};
-use crate::ledger::{Block, Finished, Input, Page, Pairs, Place, Step};
+use crate::ledger::{Block, Finished, Input, Page, Pairs, Place};
 
-/// After this time without a change, a file is closed until it grows, and a path without files is forgotten.
+/// After this time without a change, a path without files is forgotten.
 const IDLE: Duration = Duration::from_secs(300);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -102,6 +102,11 @@ impl FileTrack {
         matches!(self.mode, Mode::Reading | Mode::Draining)
     }
 
+    /// Whether it may be about to find its files under other names.
+    pub(super) fn is_searching(&self) -> bool {
+        self.mode != Mode::Dormant && self.tail.needs_search() && self.problem.is_none()
+    }
+
     /// Whether it has read all that it can.
     pub(super) fn is_caught_up(&self) -> bool {
         let is_read = self.tail.is_caught_up() && !self.tail.needs_search();
@@ -124,6 +129,11 @@ impl FileTrack {
             return;
         }
         self.polled = Some(moment.now);
+        // After a start, no target names the files of a deleted pod. Its labels have passed the rules before.
+        let has_rest = self.mode == Mode::Dormant && self.labels.is_some() && self.tail.unread_bytes() > 0;
+        if has_rest && matches!(self.lane.disk.stat(&self.tail.path), Ok(None)) {
+            self.mode = Mode::Draining;
+        }
         if self.mode == Mode::Dormant {
             return if self.needs_files() { self.find_known(moment) } else { self.tail.close() };
         }
@@ -175,11 +185,10 @@ impl FileTrack {
         is_short_of_descriptors: bool,
         outlet: &mut Outlet,
     ) -> bool {
-        let flow = &self.flow;
-        self.tail
-            .retire(moment.now, |file| flow.steps().filter_map(Step::block).any(|block| block.file == file));
+        self.tail.retire(moment.now, |file| self.flow.first_pending(file).is_some());
         let is_idle = moment.now.since(self.changed) >= IDLE;
-        if (is_idle || is_short_of_descriptors) && self.flow.next_to_replay().is_none() {
+        // Otherwise even an idle file stays open: a closed one could get its last lines and vanish between two polls.
+        if is_short_of_descriptors && self.flow.next_to_replay().is_none() {
             self.tail.rest();
         }
         if is_idle && self.mode == Mode::Held {
@@ -196,10 +205,22 @@ impl FileTrack {
         !(is_gone && self.flow.is_settled())
     }
 
+    /// Saves the rest of its files, unless they must not be read.
+    pub(super) fn save(&mut self, pass: &mut SavePass<'_>) {
+        if self.labels.is_none() {
+            return;
+        }
+        for error in self.tail.save(self.flow.id, |file| self.flow.first_pending(file), pass) {
+            self.lane.metrics.file_errors.with(["not_saved"]).inc();
+            let path = self.tail.path.display();
+            warn!(%path, %error, "cannot save unsent lines, so they are lost if the agent ends and the file is deleted");
+        }
+    }
+
     /// The positions in Promtail's sense, before which all lines of a file are acknowledged.
     pub(super) fn positions(&self) -> impl Iterator<Item = (&Path, u64)> {
         let rotated = self.tail.matched_offsets().map(|(path, offset, file)| {
-            (path, file.and_then(|file| self.first_pending(file)).unwrap_or(offset))
+            (path, file.and_then(|file| self.flow.first_pending(file)).unwrap_or(offset))
         });
         rotated.chain(self.position().map(|position| (self.tail.path.as_path(), position)))
     }
@@ -221,22 +242,17 @@ impl FileTrack {
     }
 
     fn needs_files(&self) -> bool {
-        self.mode != Mode::Dormant || self.flow.next_to_replay().is_some()
+        self.mode != Mode::Dormant || !self.flow.is_settled()
     }
 
     /// The position in the file at the path.
     fn position(&self) -> Option<u64> {
         let live = self.tail.live()?;
-        Some(match (self.lane.job.format.compression, self.first_pending(live.id)) {
+        Some(match (self.lane.job.format.compression, self.flow.first_pending(live.id)) {
             (None, pending) => pending.unwrap_or(live.mark.offset),
             (Some(_), Some(_)) => 0,
             (Some(_), None) => live.lines,
         })
-    }
-
-    /// The offset of the first block of a file that a crash would repeat.
-    fn first_pending(&self, file: u64) -> Option<u64> {
-        self.flow.steps().filter_map(Step::block).find(|block| block.file == file).map(|block| block.offset)
     }
 
     fn read(
@@ -303,6 +319,7 @@ impl FileTrack {
         self.is_out_of_descriptors = is_out_of_descriptors(error);
         let (reason, cure) = match error.kind() {
             _ if self.is_out_of_descriptors => ("descriptors", ": raise the limit of open files"),
+            _ if is_unsafe_link(error) => ("link", ""),
             io::ErrorKind::PermissionDenied => ("permission", ": run the agent in a group that may read it"),
             _ if self.lane.job.format.compression.is_some() => {
                 ("damaged", ": it is tried again when it changes")
@@ -333,6 +350,11 @@ impl FileTrack {
         for loss in self.tail.losses.drain(..) {
             self.lane.metrics.lost_bytes.with([loss.reason]).add(loss.bytes);
             warn!(%path, bytes = loss.bytes, reason = loss.reason, "lines were gone before they were sent");
+        }
+        for file in self.tail.missing.drain(..).filter(|_| self.lane.is_first() && self.labels.is_some()) {
+            self.lane.metrics.missing_files.with([file.reason]).inc();
+            let path = file.path.display();
+            warn!(%path, reason = file.reason, problem = file.problem, "lines of a file may not have been sent");
         }
         let is_shown = self.mode != Mode::Dormant && (self.problem.is_some() || !self.tail.is_empty());
         if !is_shown || !self.lane.is_first() {

@@ -12,15 +12,20 @@ use tracing::warn;
 
 use super::file_track::FileTrack;
 use super::lane::{Lane, Moment};
+use super::neighbours::Neighbours;
 use super::outlet::Outlet;
 use super::targets::{Access, Targets};
-use crate::files::{Disk, Listings, Stat, Tail, rotated_from};
+use crate::files::{Admission, Disk, Listings, SavePass, SavedFiles, Tail};
 use crate::intake::FileTargets;
 use crate::ledger::{Imports, Page};
 use crate::metrics::Metrics;
 
 /// A turn ends after about one batch, so that its commit and its push overlap with the next turn.
 const TURN_BYTES: u64 = 1 << 20;
+
+/// Bytes that one pass saves. Reading waits meanwhile, and a stop has about two seconds left.
+const SAVE_BYTES: u64 = 32 << 20;
+const LAST_SAVE_BYTES: u64 = 256 << 20;
 
 pub(super) struct FileTracks {
     pub(super) tracks: Vec<FileTrack>,
@@ -30,7 +35,13 @@ pub(super) struct FileTracks {
     metrics: Metrics,
     /// Deleted files that are still open use disk space. Beyond this, lines are given up to save the node.
     max_pinned_bytes: u64,
+    /// `None` without a state directory.
+    saved: Option<SavedFiles>,
+    /// Number of blocks that were read, now and at the last maintenance.
     blocks: u64,
+    maintained_blocks: u64,
+    /// Whether a track has waited for the decoder of another since then.
+    is_decoder_wanted: bool,
     buffer: Vec<u8>,
     /// Paths that have series in the metrics.
     exported: BTreeSet<String>,
@@ -47,14 +58,22 @@ pub(super) struct Origin<'a> {
 }
 
 impl FileTracks {
-    pub(super) fn new(disk: Arc<dyn Disk>, metrics: &Metrics, max_pinned_bytes: u64) -> Self {
+    pub(super) fn new(
+        disk: Arc<dyn Disk>,
+        metrics: &Metrics,
+        max_pinned_bytes: u64,
+        saved: Option<SavedFiles>,
+    ) -> Self {
         Self {
             tracks: Vec::new(),
             targets: BTreeMap::new(),
             disk,
             metrics: metrics.clone(),
             max_pinned_bytes,
+            saved,
             blocks: 0,
+            maintained_blocks: 0,
+            is_decoder_wanted: false,
             buffer: Vec::new(),
             exported: BTreeSet::new(),
             unreadable: BTreeSet::new(),
@@ -68,6 +87,9 @@ impl FileTracks {
         let mut tail =
             Tail::restore(OsStr::from_bytes(&flow.key.name).into(), place, finished.marks, moment.now);
         tail.import(imports);
+        if let Some(saved) = &self.saved {
+            tail.find_saved(flow.id, saved);
+        }
         self.tracks.push(FileTrack::new(lane, flow, tail, labels, moment.now));
     }
 
@@ -93,30 +115,13 @@ impl FileTracks {
         for (job, targets) in &mut self.targets {
             let found = targets.find(&mut listings, moment.now);
             for lane in lanes.iter().filter(|lane| lane.job.name == *job) {
-                let outlet = &mut outlets[lane.client];
-                let mut known = BTreeSet::new();
                 // Known files come first, so that a renamed one keeps its track.
                 for track in self.tracks.iter_mut().filter(|track| Arc::ptr_eq(&track.lane, lane)) {
                     let access = found.get(&track.tail.path).cloned();
                     track.set_access(&access.unwrap_or_else(|| targets.access(&track.tail.path)));
                     track.find_known(moment);
                 }
-                for track in self.tracks.iter_mut().filter(|track| Arc::ptr_eq(&track.lane, lane)) {
-                    track.poll(moment, Duration::MAX, outlet);
-                    known.insert(track.tail.path.clone());
-                }
-                let (new, mut rotated) = sort_out(lane, &found, &known, moment);
-                for (path, access) in new {
-                    let mut track = new_track(lane, path, origin, moment);
-                    track.set_access(access);
-                    track.tail.set_matched(rotated.get(path).cloned().unwrap_or_default());
-                    track.tail.import(origin.imports);
-                    track.poll(moment, Duration::ZERO, outlet);
-                    self.tracks.push(track);
-                }
-                for track in self.tracks.iter_mut().filter(|track| Arc::ptr_eq(&track.lane, lane)) {
-                    track.tail.set_matched(rotated.remove(&track.tail.path).unwrap_or_default());
-                }
+                assign_files(&mut self.tracks, lane, &found, origin, moment, &mut outlets[lane.client]);
             }
         }
         for (directory, error) in listings.errors.iter().filter(|(path, _)| !self.unreadable.contains(path)) {
@@ -137,16 +142,26 @@ impl FileTracks {
 
     /// Lets each track read one block, as far as a turn goes. Returns whether any did.
     pub(super) fn read(&mut self, moment: Moment, ends_lines: bool, outlets: &mut [Outlet]) -> bool {
+        // A decoder of xz can take twice the memory of all else, so only one track has such a decoder at a time.
+        let mut is_decoder_taken = self.tracks.iter().any(|track| track.tail.has_large_decoder());
         let mut order: Vec<&mut FileTrack> = self.tracks.iter_mut().collect();
         order.sort_by_key(|track| track.served);
         let (before, mut bytes) = (self.blocks, 0);
         for track in order {
+            if is_decoder_taken
+                && track.tail.needs_large_decoder(track.flow.next_to_replay().is_some())
+                && !track.tail.has_large_decoder()
+            {
+                self.is_decoder_wanted = true;
+                continue;
+            }
             if let Some(read) =
                 track.step(moment, ends_lines, &mut outlets[track.lane.client], &mut self.buffer)
             {
                 self.blocks += 1;
                 track.served = self.blocks;
                 bytes += read;
+                is_decoder_taken |= track.tail.has_large_decoder();
             }
             if bytes >= TURN_BYTES {
                 break;
@@ -158,6 +173,12 @@ impl FileTracks {
     /// Closes files, ends tracks, and updates the metrics. Returns the ids of the ended tracks.
     pub(super) fn maintain(&mut self, moment: Moment, outlets: &mut [Outlet]) -> Vec<u64> {
         self.limit_pinned();
+        self.save_deleted();
+        if std::mem::take(&mut self.is_decoder_wanted) {
+            let stalled = self.tracks.iter_mut().filter(|track| track.served <= self.maintained_blocks);
+            stalled.for_each(|track| track.tail.free_decoders());
+        }
+        self.maintained_blocks = self.blocks;
         let flags = self.tracks.iter_mut().map(|track| std::mem::take(&mut track.is_out_of_descriptors));
         let is_short_of_descriptors = flags.filter(|flag| *flag).count() > 0;
         let ended = self.tracks.extract_if(.., |track| {
@@ -168,8 +189,29 @@ impl FileTracks {
         ended
     }
 
-    /// Gives up the deleted files of the noisiest path first.
+    pub(super) fn save_deleted(&mut self) {
+        let Some(saved) = &mut self.saved else { return };
+        let mut pass = SavePass { saved, budget: SAVE_BYTES, takes_all: false };
+        self.tracks.iter_mut().for_each(|track| track.save(&mut pass));
+        pass.saved.sweep();
+        self.metrics.saved_bytes.set(pass.saved.bytes() as i64);
+    }
+
+    /// Saves what a stop leaves behind. The files of a client that is down may be deleted before the next start.
+    pub(super) fn save_last(&mut self, outlets: &[Outlet]) {
+        let Some(saved) = &mut self.saved else { return };
+        let mut pass = SavePass { saved, budget: LAST_SAVE_BYTES, takes_all: false };
+        self.tracks.iter_mut().for_each(|track| track.save(&mut pass));
+        pass.takes_all = true;
+        self.tracks.sort_by_key(|track| track.tail.unread_bytes());
+        for track in self.tracks.iter_mut().filter(|track| outlets[track.lane.client].unacked_bytes() > 0) {
+            track.save(&mut pass);
+        }
+    }
+
+    /// Gives up the deleted files that are sent, and then those of the noisiest path.
     fn limit_pinned(&mut self) {
+        let mut has_released_sent = false;
         loop {
             // Tracks of several jobs or clients share the files of a path.
             let mut by_path: BTreeMap<&Path, u64> = BTreeMap::new();
@@ -179,9 +221,17 @@ impl FileTracks {
             }
             let pinned: u64 = by_path.values().sum();
             self.metrics.pinned_bytes.set(pinned as i64);
-            match self.tracks.iter_mut().max_by_key(|track| track.tail.pinned_bytes()) {
-                Some(noisiest) if pinned > self.max_pinned_bytes => noisiest.tail.release_pinned("pinned"),
-                _ => return,
+            if pinned <= self.max_pinned_bytes {
+                return;
+            }
+            if !std::mem::replace(&mut has_released_sent, true) {
+                for FileTrack { tail, flow, .. } in &mut self.tracks {
+                    tail.release_sent(|file| flow.first_pending(file).is_some());
+                }
+            } else if let Some(noisiest) =
+                self.tracks.iter_mut().max_by_key(|track| track.tail.pinned_bytes())
+            {
+                noisiest.tail.release_pinned("pinned");
             }
         }
     }
@@ -224,44 +274,48 @@ impl Drop for FileTracks {
     }
 }
 
-/// Rotated files, by the path from which they were rotated.
-type Rotated = BTreeMap<PathBuf, Vec<(PathBuf, Stat)>>;
-
-/// Returns the paths that need a track. A pattern such as `app.log*` also matches files that belong to another path.
-fn sort_out<'a>(
-    lane: &Lane,
-    found: &'a BTreeMap<PathBuf, Access>,
-    known: &BTreeSet<PathBuf>,
+/// Gives each file that the patterns match to a track of the lane, or to a new one.
+fn assign_files(
+    tracks: &mut Vec<FileTrack>,
+    lane: &Arc<Lane>,
+    found: &BTreeMap<PathBuf, Access>,
+    origin: &mut Origin<'_>,
     moment: Moment,
-) -> (Vec<(&'a Path, &'a Access)>, Rotated) {
-    let is_plain = lane.job.format.compression.is_none();
-    let (mut new, mut rotated, mut identities) = (Vec::new(), Rotated::new(), BTreeSet::new());
-    for (path, access) in found.iter().filter(|(path, _)| !known.contains(*path)) {
-        if is_plain && path.extension().is_some_and(|extension| extension == "gz") {
-            continue;
-        }
-        let stat = match lane.disk.stat(path) {
-            Ok(Some(stat)) => stat,
-            Ok(None) => continue,
-            // Its track reports the error.
-            Err(_) => {
-                new.push((path.as_path(), access));
-                continue;
-            }
-        };
-        let base = rotated_from(path).filter(|_| is_plain).map(|name| path.with_file_name(name));
-        match base.filter(|base| known.contains(base) || found.contains_key(base)) {
-            Some(base) => rotated.entry(base).or_default().push((path.clone(), stat)),
-            None if lane.claims.sight(stat.identity, path, moment.now)
-                || !identities.insert(stat.identity) => {}
-            None => new.push((path, access)),
-        }
+    outlet: &mut Outlet,
+) {
+    let own = tracks.iter().enumerate().filter(|(_, track)| Arc::ptr_eq(&track.lane, lane));
+    let known: BTreeMap<PathBuf, usize> =
+        own.map(|(index, track)| (track.tail.path.clone(), index)).collect();
+    let neighbours = Neighbours::new(lane, found, &known, moment);
+    for (path, index) in &known {
+        let track = &mut tracks[*index];
+        track.tail.admission = if neighbours.is_doubtful(path) { Admission::Nothing } else { Admission::Any };
+        track.poll(moment, if neighbours.must_poll(*index) { Duration::ZERO } else { Duration::MAX }, outlet);
     }
-    (new, rotated)
+    let mut sorting = neighbours.sort(tracks, moment);
+    for (index, identity) in sorting.cleared {
+        tracks[index].tail.admission = Admission::Only(identity);
+        tracks[index].poll(moment, Duration::ZERO, outlet);
+    }
+    for (path, access) in sorting.new {
+        let mut track = new_track(lane, path, origin, moment);
+        track.set_access(access);
+        track.tail.set_matched(sorting.rotated.remove(path).unwrap_or_default());
+        track.tail.import(origin.imports);
+        track.poll(moment, Duration::ZERO, outlet);
+        tracks.push(track);
+    }
+    for (path, index) in &known {
+        tracks[*index].tail.set_matched(sorting.rotated.remove(path).unwrap_or_default());
+    }
 }
 
 fn new_track(lane: &Arc<Lane>, path: &Path, origin: &mut Origin<'_>, moment: Moment) -> FileTrack {
     let flow = lane.new_flow(*origin.next_id, false, path.as_os_str().as_bytes());
     *origin.next_id += 1;
-    FileTrack::new(lane, flow, Tail::new(path.to_owned(), origin.since, moment.now), None, moment.now)
+    // A position shows that another collector has sent the earlier files.
+    let reads_all =
+        lane.job.reads_all_rotated && !origin.imports.files.contains_key(&*path.to_string_lossy());
+    let since = if reads_all { Timestamp::MIN } else { origin.since };
+    FileTrack::new(lane, flow, Tail::new(path.to_owned(), since, moment.now), None, moment.now)
 }

@@ -91,9 +91,9 @@ impl Flow {
         }
     }
 
-    /// The steps that a crash would repeat.
-    pub(super) fn steps(&self) -> impl Iterator<Item = &Step> {
-        self.steps.iter()
+    /// The offset of the first block of a file that a crash would repeat.
+    pub(super) fn first_pending(&self, file: u64) -> Option<u64> {
+        self.steps.iter().filter_map(Step::block).find(|block| block.file == file).map(|block| block.offset)
     }
 
     pub(super) fn pending_bytes(&self) -> u64 {

@@ -21,6 +21,8 @@ pub(crate) struct JobSetup {
     pub(crate) format: Format,
     /// Whether files get the label `service_name` from their path.
     pub(crate) names_services: bool,
+    /// Whether a new path also gets all files that were rotated from it. Those of a pod are few, and are its log.
+    pub(crate) reads_all_rotated: bool,
 }
 
 pub(super) struct Lane {

@@ -8,6 +8,7 @@ mod file_track;
 mod file_tracks;
 mod flow;
 mod lane;
+mod neighbours;
 mod outlet;
 mod positions;
 mod run;

@@ -30,7 +30,7 @@ impl Claims {
         Claim { claims: self.clone(), identity, sighting }
     }
 
-    pub(super) fn contains(&self, identity: Identity) -> bool {
+    pub(crate) fn contains(&self, identity: Identity) -> bool {
         self.0.lock().contains_key(&identity)
     }
 

@@ -1,11 +1,23 @@
 //! The bytes of an open file, after decompression.
 
-use std::io::{self, Read};
+use std::io::{self, BufReader, Read};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
 use super::disk::{Handle, Stat};
+
+/// `xz -9` looks back 64 MiB, and `zstd -19` 8 MiB. A file that asks for more memory counts as damaged.
+const MAX_WINDOW_LOG: u32 = 26;
+const MAX_XZ_KIB: u32 = (1 << (MAX_WINDOW_LOG - 10)) + 1024;
+
+/// The first bytes of each format. All others are tried as gzip.
+const SIGNATURES: [(&[u8], Compression); 4] = [
+    (b"BZh", Compression::Bz2),
+    (b"\xFD7zXZ", Compression::Xz),
+    (b"\x28\xB5\x2F\xFD", Compression::Zst),
+    (b"\x04\x22\x4D\x18", Compression::Lz4),
+];
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -15,6 +27,9 @@ pub(crate) enum Compression {
     Bz2,
     /// zlib.
     Z,
+    Xz,
+    Zst,
+    Lz4,
 }
 
 pub(super) struct Content {
@@ -37,6 +52,16 @@ struct Cursor {
     offset: u64,
 }
 
+impl Compression {
+    /// Names do not tell: logrotate may call every format `.gz`.
+    pub(super) fn detect(handle: &dyn Handle) -> io::Result<Self> {
+        let mut start = [0; 8];
+        handle.read_at(0, &mut start)?;
+        let known = SIGNATURES.iter().find(|(signature, _)| start.starts_with(signature));
+        Ok(known.map_or(Self::Gz, |(_, compression)| *compression))
+    }
+}
+
 impl Content {
     pub(super) fn new(handle: Box<dyn Handle>, compression: Option<Compression>) -> Self {
         Self { handle: handle.into(), compression, window: None, measured: None }
@@ -44,6 +69,15 @@ impl Content {
 
     pub(super) fn is_compressed(&self) -> bool {
         self.compression.is_some()
+    }
+
+    /// Whether reading takes megabytes of memory.
+    pub(super) fn needs_large_decoder(&self) -> bool {
+        self.compression.is_some_and(|compression| !matches!(compression, Compression::Gz | Compression::Z))
+    }
+
+    pub(super) fn has_large_decoder(&self) -> bool {
+        self.window.is_some() && self.needs_large_decoder()
     }
 
     pub(super) fn stat(&self) -> io::Result<Stat> {
@@ -57,7 +91,7 @@ impl Content {
             return Ok(size);
         }
         self.window = None;
-        let size = io::copy(&mut decoder(&self.handle, compression), &mut io::sink())?;
+        let size = io::copy(&mut decoder(&self.handle, compression)?, &mut io::sink())?;
         self.measured = Some((stat, size));
         Ok(size)
     }
@@ -65,9 +99,10 @@ impl Content {
     /// Fills the buffer. Returns fewer bytes only at the end.
     pub(super) fn read_at(&mut self, offset: u64, buffer: &mut [u8]) -> io::Result<usize> {
         let Some(compression) = self.compression else { return self.handle.read_at(offset, buffer) };
-        let window = self.window.take().filter(|window| window.start <= offset);
-        let new = || Window { decoder: decoder(&self.handle, compression), start: 0, bytes: Vec::new() };
-        let mut window = window.unwrap_or_else(new);
+        let mut window = match self.window.take().filter(|window| window.start <= offset) {
+            Some(window) => window,
+            None => Window { decoder: decoder(&self.handle, compression)?, start: 0, bytes: Vec::new() },
+        };
         let read = window.read_at(offset, buffer)?;
         self.window = Some(window);
         Ok(read)
@@ -110,11 +145,20 @@ impl Read for Cursor {
     }
 }
 
-fn decoder(handle: &Arc<dyn Handle>, compression: Compression) -> Box<dyn Read + Send> {
+fn decoder(handle: &Arc<dyn Handle>, compression: Compression) -> io::Result<Box<dyn Read + Send>> {
     let cursor = Cursor { handle: Arc::clone(handle), offset: 0 };
-    match compression {
+    Ok(match compression {
         Compression::Gz => Box::new(flate2::read::MultiGzDecoder::new(cursor)),
         Compression::Bz2 => Box::new(bzip2::read::MultiBzDecoder::new(cursor)),
         Compression::Z => Box::new(flate2::read::ZlibDecoder::new(cursor)),
-    }
+        Compression::Xz => {
+            Box::new(lzma_rust2::XzReader::new_mem_limit(BufReader::new(cursor), true, MAX_XZ_KIB))
+        }
+        Compression::Lz4 => Box::new(lz4_flex::frame::FrameDecoder::new(cursor)),
+        Compression::Zst => {
+            let mut decoder = zstd::Decoder::new(cursor)?;
+            decoder.window_log_max(MAX_WINDOW_LOG)?;
+            Box::new(decoder)
+        }
+    })
 }

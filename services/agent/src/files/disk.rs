@@ -4,16 +4,19 @@ use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::fs::{File, Metadata};
 use std::io;
-use std::os::unix::fs::{DirEntryExt, FileExt, MetadataExt, OpenOptionsExt};
+use std::os::unix::fs::{DirEntryExt, FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::UNIX_EPOCH;
 
 use notify::{Config, EventKindMask, RecommendedWatcher, RecursiveMode, Watcher};
 use parking_lot::Mutex;
-use rustix::fs::OFlags;
 use rustix::io::Errno;
 use rustix::process::{Resource, getrlimit};
 use tracing::warn;
+
+use super::links::{self, RealPath};
+use crate::ledger::Link;
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Identity {
@@ -27,6 +30,8 @@ pub(crate) struct Stat {
     pub(crate) size: u64,
     /// Nanoseconds since 1970.
     pub(crate) modified: i64,
+    /// 0 if the file system has no such time.
+    pub(crate) created: i64,
     /// The file has no name any more.
     pub(crate) is_deleted: bool,
 }
@@ -53,10 +58,11 @@ pub(crate) trait Disk: Send + Sync {
     /// Follows symbolic links. `None` if there is no regular file.
     fn stat(&self, path: &Path) -> io::Result<Option<Stat>>;
 
-    fn open(&self, path: &Path) -> io::Result<Box<dyn Handle>>;
+    /// Refuses a file that the maker of a link may not read. `earlier` are the links that led to this path.
+    fn open(&self, path: &Path, earlier: &[Link]) -> io::Result<Box<dyn Handle>>;
 
-    /// The path without symbolic links, if it exists.
-    fn resolve(&self, path: &Path) -> Option<PathBuf>;
+    /// `None` if the path does not exist.
+    fn resolve(&self, path: &Path) -> Option<RealPath>;
 
     /// Replaces the directories in which a new, renamed or removed file wakes the collector.
     fn watch(&self, directories: BTreeSet<PathBuf>);
@@ -126,18 +132,15 @@ impl Disk for OsDisk {
         }
     }
 
-    fn open(&self, path: &Path) -> io::Result<Box<dyn Handle>> {
+    fn open(&self, path: &Path, earlier: &[Link]) -> io::Result<Box<dyn Handle>> {
         if Arc::strong_count(&self.open_files) > self.max_open_files {
             return Err(Errno::MFILE.into());
         }
-        // Opening a pipe that has just replaced the file would block.
-        let file =
-            File::options().read(true).custom_flags(OFlags::NONBLOCK.bits().cast_signed()).open(path)?;
-        Ok(Box::new(OsHandle { file, _counted: Arc::clone(&self.open_files) }))
+        Ok(Box::new(OsHandle { file: links::open(path, earlier)?, _counted: Arc::clone(&self.open_files) }))
     }
 
-    fn resolve(&self, path: &Path) -> Option<PathBuf> {
-        path.canonicalize().ok()
+    fn resolve(&self, path: &Path) -> Option<RealPath> {
+        links::resolve(path).ok()
     }
 
     fn watch(&self, directories: BTreeSet<PathBuf>) {
@@ -190,7 +193,9 @@ pub(crate) fn is_out_of_descriptors(error: &io::Error) -> bool {
 }
 
 fn stat_of(metadata: &Metadata) -> Stat {
+    let created = metadata.created().ok().and_then(|time| time.duration_since(UNIX_EPOCH).ok());
     Stat {
+        created: created.map_or(0, |since| since.as_nanos() as i64),
         identity: Identity { device: metadata.dev(), inode: metadata.ino() },
         size: metadata.len(),
         modified: metadata.mtime().saturating_mul(1_000_000_000).saturating_add(metadata.mtime_nsec()),

@@ -1,6 +1,7 @@
 //! How the bytes of a file become lines.
 
 use std::borrow::Cow;
+use std::path::{Component, Path, PathBuf};
 use std::time::Duration;
 
 use encoding_rs::{Encoding, UTF_16BE, UTF_16LE};
@@ -11,7 +12,7 @@ use super::content::Compression;
 const MAX_CONTROLS_IN_TEXT: usize = 16;
 
 /// The settings of a job that concern its files.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct Format {
     /// `None` passes the bytes on unchanged.
     pub(crate) encoding: Option<&'static Encoding>,
@@ -20,9 +21,28 @@ pub(crate) struct Format {
     pub(crate) initial_delay: Duration,
     /// The rest of a longer line is skipped.
     pub(crate) max_line_bytes: usize,
+    /// Absolute, or relative to the directory of a file.
+    pub(crate) rotated_directories: Vec<PathBuf>,
 }
 
 impl Format {
+    /// The other directories to which the files of this one are rotated.
+    pub(crate) fn rotated_directories_of(&self, directory: &Path) -> Vec<PathBuf> {
+        let mut directories = Vec::new();
+        for setting in &self.rotated_directories {
+            let mut path = directory.to_owned();
+            for component in setting.components() {
+                match component {
+                    Component::ParentDir => _ = path.pop(),
+                    Component::CurDir => {}
+                    name => path.push(name),
+                }
+            }
+            directories.push(path);
+        }
+        directories
+    }
+
     /// Length of the whole lines at the start of the bytes.
     pub(super) fn whole_lines(&self, bytes: &[u8]) -> usize {
         match self.wide_newline() {
@@ -90,8 +110,7 @@ mod tests {
     use super::*;
 
     fn check(encoding: Option<&'static Encoding>, bytes: &[u8], expected: &[&str]) {
-        let format =
-            Format { encoding, compression: None, initial_delay: Duration::ZERO, max_line_bytes: 99 };
+        let format = Format { encoding, ..Format::default() };
         let (text, _) = format.decode(&bytes[..format.whole_lines(bytes)], true);
         let found: Vec<_> = lines(&text).map(|(_, line)| String::from_utf8_lossy(line)).collect();
         assert_eq!(found, expected);

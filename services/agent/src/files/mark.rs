@@ -10,7 +10,7 @@ use super::disk::{Disk, Stat};
 use crate::ledger::{Mark, Prefix};
 
 /// Reaches past the headers of usual formats into lines with timestamps.
-const HEAD_BYTES: usize = 1024;
+pub(super) const HEAD_BYTES: usize = 1024;
 
 /// About the end of one line.
 pub(super) const TAIL_BYTES: usize = 64;
@@ -60,7 +60,7 @@ pub(super) fn tail_at(content: &mut Content, offset: u64) -> io::Result<u64> {
 /// Ties an entry of a positions file to the file that has its path now.
 pub(crate) fn import_position(disk: &dyn Disk, path: &Path, position: u64) -> Option<Mark> {
     let stat = disk.stat(path).ok()??;
-    let mut content = Content::new(disk.open(path).ok()?, None);
+    let mut content = Content::new(disk.open(path, &[]).ok()?, None);
     let head = read_head(&mut content).ok()?;
     mark_at(&mut content, stat, &head, position).ok()
 }

@@ -1,23 +1,30 @@
 //! Reads files: finds them, follows them through rotations, and cuts them into blocks of whole lines.
 
+mod candidate;
 mod claims;
 mod content;
 mod disk;
 mod format;
+mod links;
 mod mark;
 mod names;
 mod pattern;
 mod rotation;
+mod saved;
 mod tail;
 mod tracked;
 
 pub(crate) use claims::Claims;
 pub(crate) use content::Compression;
 #[cfg(test)]
-pub(crate) use disk::{DirEntry, EntryKind, Handle, Identity};
-pub(crate) use disk::{Disk, OsDisk, Stat, is_out_of_descriptors};
+pub(crate) use disk::{DirEntry, EntryKind, Handle};
+pub(crate) use disk::{Disk, Identity, OsDisk, Stat, is_out_of_descriptors};
 pub(crate) use format::{Format, lines};
+#[cfg(test)]
+pub(crate) use links::RealPath;
+pub(crate) use links::is_unsafe_link;
 pub(crate) use mark::import_position;
-pub(crate) use names::{rotated_from, service_name};
+pub(crate) use names::{is_compressed_name, origins, service_name};
 pub(crate) use pattern::{Listings, Pattern};
-pub(crate) use tail::{Surroundings, Tail};
+pub(crate) use saved::SavedFiles;
+pub(crate) use tail::{Admission, SavePass, Surroundings, Tail, may_be_fresh_copy};

@@ -6,34 +6,34 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
-use std::ffi::OsStr;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use super::candidate::{Candidate, has_time_of, may_be_copy};
 use super::claims::Claims;
 use super::content::{Compression, Content};
 use super::disk::{Disk, EntryKind, Identity, Stat, is_missing, is_out_of_descriptors};
 use super::format::Format;
+use super::links::RealPath;
 use super::mark;
-use super::names::{age_order, is_rotation_of};
+use super::names::{age_order, is_compressed_name, origins, scheme};
 use super::tracked::TrackedFile;
 use crate::ledger::{FileState, Mark};
 
-/// A copy is at most this much older than the last write to its original: the truncation follows at once.
-const MAX_COPY_AGE_NANOS: i64 = 60 * NANOS_PER_SECOND;
-
-const NANOS_PER_SECOND: i64 = 1_000_000_000;
-
-/// An open file that the tail does not know yet.
-pub(super) struct Candidate {
+/// A file that is not open.
+#[derive(Clone)]
+pub(super) struct Sibling {
     pub(super) path: PathBuf,
-    pub(super) content: Content,
     pub(super) stat: Stat,
-    pub(super) head: Vec<u8>,
-    /// Whether it is a copy of the file at the path, which has not been truncated yet.
-    pub(super) is_copy: bool,
-    /// The finished file that it is, or whose copy it is. It may have more lines.
-    pub(super) known: Option<Mark>,
+}
+
+/// The files beside the path, and in the directories of rotated files.
+#[derive(Default)]
+pub(super) struct Listing {
+    /// The rotated files, and the places where a closed file may be.
+    pub(super) siblings: Vec<Sibling>,
+    /// Names such as `web-2`, with their inodes. They only count as rotated once a known file has got such a name.
+    pub(super) strangers: Vec<(PathBuf, u64)>,
 }
 
 /// The files at one moment.
@@ -44,16 +44,18 @@ pub(super) struct View {
     in_live: Vec<u64>,
     /// Oldest first.
     pub(super) others: Vec<Candidate>,
-    /// Inodes of all files beside it.
-    pub(super) inodes: BTreeSet<u64>,
+    /// New rotated files that cannot be opened.
+    pub(super) unreadable: Vec<(Sibling, io::Error)>,
+    pub(super) listing: Listing,
 }
 
 pub(super) struct Search<'a> {
     pub(super) disk: &'a dyn Disk,
     pub(super) format: &'a Format,
     pub(super) claims: &'a Claims,
-    /// The path without symbolic links.
-    pub(super) path: &'a Path,
+    pub(super) real: &'a RealPath,
+    /// See [`crate::ledger::Place::schemes`].
+    pub(super) schemes: &'a [String],
     /// Rotated files that a pattern matches. They are read whatever their age.
     pub(super) matched: &'a [(PathBuf, Stat)],
     pub(super) finished: &'a [Mark],
@@ -64,7 +66,7 @@ pub(super) struct Search<'a> {
 impl Search<'_> {
     /// Checks the open files, and opens the others. `None` if files moved meanwhile.
     pub(super) fn view(&self, files: &mut [TrackedFile]) -> io::Result<Option<View>> {
-        let mut live = self.open(self.path, self.format.compression)?;
+        let mut live = self.open(&self.real.path, false)?;
         let fingerprint = live.as_mut().map(Candidate::mark_at_end).transpose()?;
         for file in files.iter_mut() {
             let Some(content) = &mut file.content else { continue };
@@ -79,11 +81,14 @@ impl Search<'_> {
             }
         }
         let listing = self.list(files)?;
-        let missing = self.missing_finished(&listing)?;
-        let mut others = self.open_others(&listing, files, &missing, live.as_ref())?;
+        let is_unchanged = |mark: &Mark| listing.siblings.iter().any(|sibling| is_finished_at(mark, sibling));
+        let missing: Vec<Mark> = self.finished.iter().filter(|mark| !is_unchanged(mark)).copied().collect();
+        let mut unreadable = Vec::new();
+        let mut others =
+            self.open_others(&listing.siblings, files, &missing, live.as_ref(), &mut unreadable)?;
         find_finished(&missing, &mut others);
-        let identities = || listing.iter().map(|(_, identity)| *identity);
-        let present = identities().chain(live.as_ref().map(|live| live.stat.identity)).collect();
+        let identities = listing.siblings.iter().map(|sibling| sibling.stat.identity);
+        let present = identities.chain(live.as_ref().map(|live| live.stat.identity)).collect();
         drop_copies_of_vanished(files, &present, &mut others);
         if let Some(live) = &mut live {
             let is_known = files.is_empty() || files.iter().any(|file| live.has_inode_of(&file.state.mark));
@@ -97,98 +102,126 @@ impl Search<'_> {
             file.content.is_none() && live.as_mut().is_some_and(|live| live.matches(&file.state.mark))
         };
         let in_live = files.iter().filter(is_in_live).map(|file| file.state.id).collect();
-        let is_same_file = self.disk.stat(self.path)?.map(|stat| stat.identity)
+        let is_same_file = self.disk.stat(&self.real.path)?.map(|stat| stat.identity)
             == live.as_ref().map(|live| live.stat.identity);
         let is_same_content = match (&mut live, fingerprint) {
             (Some(live), Some(fingerprint)) => mark::still_matches(&fingerprint, &mut live.content)?,
             _ => true,
         };
-        let is_stable = is_same_file && is_same_content && self.list(files)? == listing;
-        let inodes = listing.into_iter().map(|(_, identity)| identity.inode).collect();
-        Ok(is_stable.then_some(View { live, in_live, others, inodes }))
+        if let Some(live) = &mut live {
+            live.content.rest();
+        }
+        let is_stable = is_same_file && is_same_content && self.list(files)?.has_names_of(&listing);
+        Ok(is_stable.then_some(View { live, in_live, others, unreadable, listing }))
     }
 
     /// Whether an unknown file must be read. One that only has the inode of a vanished file belongs to somebody else.
-    pub(super) fn is_new(&self, candidate: &Candidate) -> bool {
-        let is_rotated = candidate.path.file_name().is_some_and(|name| self.is_rotated(name));
-        (is_rotated && candidate.stat.modified >= self.modified) || self.is_matched(&candidate.path)
+    pub(super) fn is_new(&self, path: &Path, stat: Stat) -> bool {
+        (stat.modified >= self.modified && self.is_rotated(path) == Some(true)) || self.is_matched(path)
     }
 
-    fn is_rotated(&self, name: &OsStr) -> bool {
-        let base = self.path.file_name().unwrap_or_default();
-        self.format.compression.is_none() && is_rotation_of(&name.to_string_lossy(), &base.to_string_lossy())
+    /// The stranger that has the content of a file that is gone.
+    pub(super) fn find_stranger<'v>(&self, view: &'v View, mark: &Mark) -> Option<&'v Path> {
+        let is_truncated = view.live.as_ref().is_some_and(|live| live.has_inode_of(mark));
+        for (path, _) in &view.listing.strangers {
+            let Ok(Some(stat)) = self.disk.stat(path) else { continue };
+            if self.claims.contains(stat.identity) || !may_be_copy(mark, stat) {
+                continue;
+            }
+            let Ok(Some(mut stranger)) = self.open(path, is_compressed_name(path)) else { continue };
+            if stranger.matches(mark) || (is_truncated && stranger.is_short_copy(mark)) {
+                return Some(path);
+            }
+        }
+        None
+    }
+
+    /// `None` if the name has nothing to do with the path, and false for a stranger.
+    fn is_rotated(&self, path: &Path) -> Option<bool> {
+        let base =
+            self.real.path.file_name().filter(|_| self.format.compression.is_none())?.to_string_lossy();
+        let stem = base.rsplit_once('.').map_or(&*base, |(stem, _)| stem);
+        let name = Some(path.file_name()?.to_string_lossy()).filter(|name| name.starts_with(stem))?;
+        let origin = origins(&name).into_iter().find(|origin| origin.name == base)?;
+        Some(origin.is_certain || self.schemes.contains(&scheme(path)))
     }
 
     fn is_matched(&self, path: &Path) -> bool {
         self.matched.iter().any(|(matched, _)| matched.file_name() == path.file_name())
     }
 
-    /// The rotated files, and the places where a closed file may be.
-    fn list(&self, files: &[TrackedFile]) -> io::Result<Vec<(PathBuf, Identity)>> {
+    fn list(&self, files: &[TrackedFile]) -> io::Result<Listing> {
         let closed = || files.iter().filter(|file| file.content.is_none());
         let mut paths: BTreeSet<PathBuf> = closed().map(|file| file.path().to_owned()).collect();
         paths.extend(self.matched.iter().map(|(path, _)| path.clone()));
-        let directory = self.path.parent().unwrap_or(self.path);
-        let entries = match self.disk.list(directory) {
-            Err(error) if is_missing(&error) || error.kind() == io::ErrorKind::PermissionDenied => Vec::new(),
-            entries => entries?,
-        };
-        for entry in entries.iter().filter(|entry| entry.kind == EntryKind::File) {
-            if self.is_rotated(&entry.name) || closed().any(|file| file.state.mark.inode == entry.inode) {
-                paths.insert(directory.join(&entry.name));
+        let own = self.real.path.parent().unwrap_or(&self.real.path);
+        let mut directories = self.format.rotated_directories_of(own);
+        directories.push(own.to_owned());
+        let mut listing = Listing::default();
+        for directory in directories {
+            let entries = match self.disk.list(&directory) {
+                Err(error) if is_missing(&error) || error.kind() == io::ErrorKind::PermissionDenied => {
+                    continue;
+                }
+                entries => entries?,
+            };
+            for entry in entries.iter().filter(|entry| entry.kind == EntryKind::File) {
+                let is_rotated = self.is_rotated(Path::new(&entry.name));
+                if is_rotated == Some(false) {
+                    listing.strangers.push((directory.join(&entry.name), entry.inode));
+                }
+                if is_rotated == Some(true) || closed().any(|file| file.state.mark.inode == entry.inode) {
+                    paths.insert(directory.join(&entry.name));
+                }
             }
         }
-        paths.remove(self.path);
-        let identify = |path: PathBuf| self.disk.stat(&path).ok()?.map(|stat| (path, stat.identity));
-        Ok(paths.into_iter().filter_map(identify).collect())
-    }
-
-    /// The finished files that have changed or vanished.
-    fn missing_finished(&self, listing: &[(PathBuf, Identity)]) -> io::Result<Vec<Mark>> {
-        let mut missing = self.finished.to_vec();
-        for (path, _) in listing {
-            if let Some(stat) = self.disk.stat(path)? {
-                missing.retain(|mark| !is_finished_at(mark, path, stat));
-            }
-        }
-        Ok(missing)
+        paths.remove(&self.real.path);
+        let identify = |path: PathBuf| self.disk.stat(&path).ok()?.map(|stat| Sibling { path, stat });
+        listing.siblings.extend(paths.into_iter().filter_map(identify));
+        Ok(listing)
     }
 
     fn open_others(
         &self,
-        listing: &[(PathBuf, Identity)],
+        siblings: &[Sibling],
         files: &[TrackedFile],
         missing: &[Mark],
         live: Option<&Candidate>,
+        unreadable: &mut Vec<(Sibling, io::Error)>,
     ) -> io::Result<Vec<Candidate>> {
         let open = files.iter().filter(|file| file.content.is_some());
         let mut seen: BTreeSet<_> =
             open.map(|file| file.stat).chain(live.map(|live| live.stat)).map(|stat| stat.identity).collect();
-        let is_listed = |identity| listing.iter().any(|(_, listed)| *listed == identity);
+        let is_listed = |identity| siblings.iter().any(|sibling| sibling.stat.identity == identity);
         let is_in_place =
             |identity| is_listed(identity) || live.is_some_and(|live| live.stat.identity == identity);
         let sought = files.iter().filter(|file| file.content.is_none() || !is_in_place(file.stat.identity));
         let sought: Vec<&Mark> = sought.map(|file| &file.state.mark).chain(missing).collect();
         let mut others = Vec::new();
-        for (path, _) in listing {
-            let Some(stat) = self.disk.stat(path)? else { continue };
+        for sibling in siblings {
+            let path = &sibling.path;
+            let stat = sibling.stat;
             let inode = stat.identity.inode;
-            let is_finished = self.finished.iter().any(|mark| is_finished_at(mark, path, stat));
+            let is_finished = self.finished.iter().any(|mark| is_finished_at(mark, sibling));
             let is_wanted = stat.modified >= self.modified
                 || self.is_matched(path)
                 || sought.iter().any(|mark| mark.inode == inode || may_be_copy(mark, stat));
             let is_ours = files.iter().any(|file| file.state.mark.inode == inode);
-            let is_gzip = is_gzip(path);
+            let is_compressed = is_compressed_name(path);
             // While the original exists, its compression may be incomplete.
-            let has_original = is_gzip && listing.iter().any(|(other, _)| *other == path.with_extension(""));
+            let has_original =
+                is_compressed && siblings.iter().any(|other| other.path == path.with_extension(""));
             let is_foreign = self.claims.contains(stat.identity) && !is_ours;
             if !is_wanted || is_finished || has_original || is_foreign || !seen.insert(stat.identity) {
                 continue;
             }
-            match self.open(path, self.format.compression.or(is_gzip.then_some(Compression::Gz))) {
+            match self.open(path, is_compressed) {
                 Ok(candidate) => others.extend(candidate),
                 Err(error) if is_out_of_descriptors(&error) => return Err(error),
                 // An unreadable or damaged old file must not stop the new one.
+                Err(error) if stat.size > 0 && self.is_new(path, stat) => {
+                    unreadable.push((sibling.clone(), error))
+                }
                 Err(_) => {}
             }
         }
@@ -196,18 +229,28 @@ impl Search<'_> {
         Ok(others)
     }
 
-    fn open(&self, path: &Path, compression: Option<Compression>) -> io::Result<Option<Candidate>> {
+    fn open(&self, path: &Path, is_compressed: bool) -> io::Result<Option<Candidate>> {
         if self.disk.stat(path)?.is_none() {
             return Ok(None);
         }
-        let mut content = match self.disk.open(path) {
+        let handle = match self.disk.open(path, &self.real.links) {
             Err(error) if is_missing(&error) => return Ok(None),
-            handle => Content::new(handle?, compression),
+            handle => handle?,
         };
-        // In this order, the size is never below the length of the head.
-        let head = mark::read_head(&mut content)?;
-        let stat = content.stat()?;
-        Ok(Some(Candidate { path: path.to_owned(), content, stat, head, is_copy: false, known: None }))
+        let compression = match self.format.compression {
+            None if is_compressed => Some(Compression::detect(&*handle)?),
+            configured => configured,
+        };
+        Candidate::new(path, Content::new(handle, compression)).map(Some)
+    }
+}
+
+impl Listing {
+    fn has_names_of(&self, other: &Self) -> bool {
+        let is_same = |(a, b): (&Sibling, &Sibling)| a.path == b.path && a.stat.identity == b.stat.identity;
+        self.strangers == other.strangers
+            && self.siblings.len() == other.siblings.len()
+            && self.siblings.iter().zip(&other.siblings).all(is_same)
     }
 }
 
@@ -223,6 +266,17 @@ impl View {
         let is_evidence =
             |other: &mut Candidate| (!other.is_copy || is_rewritten(other)) && other.is_later_form(mark);
         mark.head.length > 0 && live.stat.modified != mark.modified && self.others.iter_mut().any(is_evidence)
+    }
+
+    /// Takes a rotated file that was empty when it was closed. It has no content that could identify a copy.
+    pub(super) fn take_empty(&mut self, file: &FileState, claims: &Claims) -> Option<Candidate> {
+        let is_itself = |other: &Candidate| {
+            other.has_birth_of(file)
+                && (file.created != 0 || other.stat.size == 0)
+                && !claims.contains(other.stat.identity)
+        };
+        let index = self.others.iter().position(is_itself)?;
+        Some(self.others.remove(index))
     }
 
     /// Takes the file that has the content of a closed one: that file itself, or else its copy.
@@ -256,69 +310,6 @@ impl View {
             // A volume that was moved has new inodes.
             None => self.live.take_if(|_| is_in_live && mark.offset > 0),
         }
-    }
-}
-
-impl Candidate {
-    /// `None` if it is compressed and incomplete.
-    pub(super) fn size(&mut self) -> Option<u64> {
-        self.content.size(self.stat).ok()
-    }
-
-    pub(super) fn matches(&mut self, mark: &Mark) -> bool {
-        mark::matches(mark, &self.head, &mut self.content).unwrap_or(false) && self.size().is_some()
-    }
-
-    /// Whether all of its lines were read in a finished file.
-    pub(super) fn is_finished(&mut self) -> bool {
-        self.known.is_some_and(|known| self.size().is_some_and(|size| size <= known.offset))
-    }
-
-    pub(super) fn has_inode_of(&self, mark: &Mark) -> bool {
-        self.stat.identity.inode == mark.inode
-    }
-
-    /// Whether it is the marked file itself. One that was written since then and is no longer only reuses the inode.
-    fn continues(&mut self, mark: &Mark) -> bool {
-        self.has_inode_of(mark)
-            && self.matches(mark)
-            && (self.stat.modified == mark.modified || self.size() > Some(mark.offset))
-    }
-
-    /// Whether the marked file may have become this one.
-    fn is_later_form(&mut self, mark: &Mark) -> bool {
-        (self.stat.modified >= mark.modified || has_time_of(mark, self.stat))
-            && self.matches(mark)
-            && !self.is_finished()
-    }
-
-    /// `is_known` is false if the file at the path has replaced the known ones, which a copy never does.
-    fn is_copy_of(&mut self, live: &mut Self, is_known: bool) -> bool {
-        self.repeats(&mut live.content)
-            && if self.size() == live.size() { self.stat.modified >= live.stat.modified } else { is_known }
-    }
-
-    pub(super) fn mark_at(&mut self, offset: u64) -> io::Result<Mark> {
-        mark::mark_at(&mut self.content, self.stat, &self.head, offset)
-    }
-
-    fn mark_at_end(&mut self) -> io::Result<Mark> {
-        let size = self.content.size(self.stat)?;
-        self.mark_at(size)
-    }
-
-    /// Whether it is a copy that lacks marked bytes, because they were written between the copy and the truncation.
-    fn is_short_copy(&mut self, mark: &Mark) -> bool {
-        let is_start = mark::starts_with(&self.head, mark.head)
-            || (self.head.len() < mark.head.length as usize
-                && mark::starts_with(&self.head, mark.first_line));
-        is_start && self.size().is_some_and(|size| size < mark.offset.max(mark.head.length.into()))
-    }
-
-    /// Whether the original begins with the content of this file.
-    fn repeats(&mut self, original: &mut Content) -> bool {
-        mark::read_head(original).is_ok_and(|head| head.starts_with(&self.head))
-            && self.mark_at_end().and_then(|end| mark::still_matches(&end, original)).unwrap_or(false)
     }
 }
 
@@ -361,20 +352,7 @@ fn drop_copies_of_vanished(
     }
 }
 
-fn is_finished_at(mark: &Mark, path: &Path, stat: Stat) -> bool {
+fn is_finished_at(mark: &Mark, Sibling { path, stat }: &Sibling) -> bool {
     (mark.inode, mark.modified) == (stat.identity.inode, stat.modified)
-        && (mark.offset == stat.size || is_gzip(path))
-}
-
-fn is_gzip(path: &Path) -> bool {
-    path.extension().is_some_and(|extension| extension == "gz")
-}
-
-/// Most programs give a compressed file the time of its original, and some only its whole seconds.
-fn has_time_of(mark: &Mark, stat: Stat) -> bool {
-    [mark.modified, mark.modified - mark.modified % NANOS_PER_SECOND].contains(&stat.modified)
-}
-
-fn may_be_copy(mark: &Mark, stat: Stat) -> bool {
-    stat.modified >= mark.modified.saturating_sub(MAX_COPY_AGE_NANOS)
+        && (mark.offset == stat.size || is_compressed_name(path))
 }

@@ -4,6 +4,7 @@ use std::ffi::OsStr;
 use std::io;
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
+use std::sync::Arc;
 
 use larch_types::Monotonic;
 
@@ -12,6 +13,7 @@ use super::content::Content;
 use super::disk::Stat;
 use super::format::Format;
 use super::mark::{self, TAIL_BYTES};
+use super::saved::{Rest, SAVED};
 use crate::ledger::{Block, FileState, Pairs};
 
 /// One file's share of a turn. It fits into the processor's cache, and makes the system calls negligible.
@@ -30,6 +32,9 @@ pub(super) struct TrackedFile {
     pub(super) changed: Monotonic,
     /// The rest has no line end. Cleared when the file changes.
     pub(super) awaits_newline: bool,
+    /// A copy of its unsent bytes.
+    pub(super) rest: Option<Arc<Rest>>,
+    pub(super) has_failed_save: bool,
 }
 
 pub(super) enum Outcome<'a> {
@@ -50,6 +55,8 @@ impl TrackedFile {
             is_binary: false,
             changed: now,
             awaits_newline: false,
+            rest: None,
+            has_failed_save: false,
         }
     }
 
@@ -61,6 +68,16 @@ impl TrackedFile {
         if self.is_binary { 0 } else { self.state.size.saturating_sub(self.state.mark.offset) }
     }
 
+    /// Disk space that is only in use because it is open.
+    pub(super) fn pinned_bytes(&self) -> u64 {
+        match &self.rest {
+            _ if !self.stat.is_deleted => 0,
+            Some(rest) if self.stat.identity == SAVED => self.stat.size.saturating_sub(rest.gap),
+            None if self.stat.identity == SAVED => 0,
+            _ => self.stat.size,
+        }
+    }
+
     /// Takes note of a new size. Closes the file and returns false if its content was replaced.
     pub(super) fn observe(&mut self, stat: Stat, format: &Format, now: Monotonic) -> io::Result<bool> {
         let Some(content) = &mut self.content else { return Ok(false) };
@@ -69,6 +86,7 @@ impl TrackedFile {
             self.content = None;
             return Ok(false);
         }
+        content.rest();
         // An empty file only gets its head in a search, which also finds the copies of what it had meanwhile.
         if self.state.mark.head.length > 0 {
             self.set_head(&head, format);
@@ -78,6 +96,7 @@ impl TrackedFile {
             (self.changed, self.awaits_newline) = (now, false);
         }
         (self.stat, self.state.mark.modified) = (stat, stat.modified);
+        self.state.is_deleted = stat.is_deleted;
         Ok(true)
     }
 
@@ -145,6 +164,9 @@ impl TrackedFile {
         if !content.is_compressed() && !mark::still_matches(&self.state.mark, content)? {
             self.content = None;
             return Ok(None);
+        }
+        if block.offset + block.length >= self.state.size {
+            content.rest();
         }
         let length = if read == bytes.len() { read } else { format.whole_lines(&bytes[..read]) };
         Ok(Some(&bytes[..length]))

@@ -17,8 +17,8 @@ use prost::Message;
 use tracing::{Dispatch, dispatcher, warn};
 
 pub(crate) use records::{
-    Block, Checkpoint, FileState, Finished, Flush, Imports, Input, Mark, Page, Pairs, Place, Prefix, Record,
-    Spool, SpooledLine, Step, TrackKey,
+    Block, Checkpoint, FileState, Finished, Flush, Imports, Input, Link, Mark, Page, Pairs, Place, Prefix,
+    Record, Spool, SpooledLine, Step, TrackKey,
 };
 
 /// Small, because only whole files are freed, and a start reads all of them.

@@ -74,6 +74,21 @@ pub(crate) struct Place {
     /// When the source of a feed last used it.
     #[prost(int64, tag = "7")]
     pub(crate) used: i64,
+    /// The links of other users that led to the real path.
+    #[prost(message, repeated, tag = "8")]
+    pub(crate) links: Vec<Link>,
+    /// Unusual names to which the path was seen to rotate, such as `app.#.log`.
+    #[prost(string, repeated, tag = "9")]
+    pub(crate) schemes: Vec<String>,
+}
+
+/// A link that neither root nor the agent's user made.
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct Link {
+    #[prost(uint32, tag = "1")]
+    pub(crate) owner: u32,
+    #[prost(bytes = "vec", tag = "2")]
+    pub(crate) directory: Vec<u8>,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -95,6 +110,12 @@ pub(crate) struct FileState {
     /// Size of the content, after decompression.
     #[prost(uint64, tag = "6")]
     pub(crate) size: u64,
+    /// It was deleted while it was open, so nothing after its size was missed.
+    #[prost(bool, tag = "7")]
+    pub(crate) is_deleted: bool,
+    /// Tells an empty file from a later one with its inode. 0 if the file system has no such time.
+    #[prost(int64, tag = "8")]
+    pub(crate) created: i64,
 }
 
 /// Identifies a file and an offset in it.

@@ -29,7 +29,7 @@ pub(crate) struct PageSettings {
 pub(crate) struct TargetSettings {
     /// Between searches for new files. Events start one earlier.
     pub(crate) sync_period: Span,
-    /// Size of the deleted files that are kept open until they are read.
+    /// Size of the deleted files that are kept open until they are sent, and of their copies in the state directory.
     pub(crate) max_pinned_size: ByteSize,
 }
 

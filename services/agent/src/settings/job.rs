@@ -1,5 +1,6 @@
 //! One entry of `scrape_configs`.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use encoding_rs::{Encoding, UTF_8};
@@ -38,6 +39,8 @@ pub(crate) struct JobFields {
     pub(crate) relabel_configs: Vec<RelabelSettings>,
     pub(crate) encoding: String,
     pub(crate) decompression: Decompression,
+    /// Like logrotate's `olddir`: absolute, or relative to the directory of each file.
+    pub(crate) rotated_directories: Vec<PathBuf>,
     /// Removes the framing of container runtimes from the lines that have it.
     pub(crate) detect_framing: bool,
     pub(crate) join_stack_traces: bool,
@@ -133,6 +136,7 @@ impl JobSettings {
             compression: decompression.enabled.then_some(decompression.format),
             initial_delay: decompression.initial_delay.to_std(),
             max_line_bytes: limits.longest_line(),
+            rotated_directories: self.own.rotated_directories.clone(),
         }
     }
 

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use larch_wal::Dir;
+
 use super::containers::{PODS, pods};
 use super::delivery::flood;
 use super::rotations::go_down;
@@ -44,6 +46,9 @@ fn a_pod_is_deleted_in_an_outage_and_the_agent_is_killed() {
             scene.settle().await;
             assert!(scene.server.rows.lock().iter().all(|row| row.labels.starts_with(r#"{app="shop""#)));
             assert_eq!(scene.metric(LOST), 0);
+            scene.settle().await;
+            pause(scene, 300).await;
+            assert_eq!(scene.saved.list().unwrap(), []);
         });
     }
 }
@@ -122,6 +127,30 @@ fn the_saved_rest_has_a_bound() {
         let lost = scene.expected.extract_if(.., |line| !stored.contains(line));
         let bytes: usize = lost.map(|line| line.len() + 1).sum();
         assert!((200..=400).contains(&stored.len()), "{}", stored.len());
-        assert_eq!(scene.metric(LOST), bytes as u64);
+        // Each start counts the blocks that it cannot repeat.
+        assert!(scene.metric(LOST) >= bytes as u64);
     });
+}
+
+#[test]
+fn a_rest_that_is_not_saved_or_is_damaged_is_reported() {
+    for is_full in [true, false] {
+        check_seeds(0, FILES, async |scene| {
+            if is_full {
+                scene.saved.set_capacity(1 << 20);
+            }
+            scene.server.refuse_all(503);
+            scene.disk.append(LOG, "unsent\n");
+            pause(scene, 2).await;
+            scene.disk.remove(LOG);
+            pause(scene, 3).await;
+            assert_eq!(scene.metric("larch_agent_file_errors_total"), u64::from(is_full));
+            go_down(scene).await;
+            scene.saved.list().unwrap().iter().for_each(|name| scene.saved.damage(name, 0));
+            scene.server.accept_all();
+            scene.start().await;
+            scene.settle().await;
+            assert_eq!(scene.metric(LOST), 7);
+        });
+    }
 }

@@ -10,7 +10,8 @@ use parking_lot::Mutex;
 use rustix::io::Errno;
 
 use crate::collect::Control;
-use crate::files::{DirEntry, Disk, EntryKind, Handle, Identity, Stat};
+use crate::files::{DirEntry, Disk, EntryKind, Handle, Identity, RealPath, Stat};
+use crate::ledger::Link;
 
 pub(super) struct SimDisk {
     clock: Arc<dyn Clock>,
@@ -173,6 +174,7 @@ impl SimDisk {
             state.inodes.resize(count, Weak::new());
             state.inodes[index] = Arc::downgrade(&file);
             file.0.lock().0.identity = Identity { device: 1, inode: index as u64 + 1 };
+            file.0.lock().0.created = self.clock.now().nanos();
             state.names.insert(path.into(), file);
             state.watcher.iter().for_each(|watcher| watcher.notify_event());
         }
@@ -203,7 +205,7 @@ impl Disk for SimDisk {
         Ok(self.state.lock().names.get(path).map(|file| file.0.lock().0))
     }
 
-    fn open(&self, path: &Path) -> io::Result<Box<dyn Handle>> {
+    fn open(&self, path: &Path, _earlier: &[Link]) -> io::Result<Box<dyn Handle>> {
         self.interruption.count_call();
         let state = self.state.lock();
         if let Some(error) = state.errors.get(path) {
@@ -213,8 +215,12 @@ impl Disk for SimDisk {
         Ok(Box::new(OpenFile(Arc::clone(file), self.interruption.clone())))
     }
 
-    fn resolve(&self, path: &Path) -> Option<PathBuf> {
-        self.state.lock().names.contains_key(path).then(|| path.to_owned())
+    fn resolve(&self, path: &Path) -> Option<RealPath> {
+        self.state
+            .lock()
+            .names
+            .contains_key(path)
+            .then(|| RealPath { path: path.to_owned(), links: Vec::new() })
     }
 
     fn watch(&self, _directories: BTreeSet<PathBuf>) {}

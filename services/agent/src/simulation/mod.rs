@@ -17,7 +17,7 @@ use std::time::Duration;
 use larch_config::Environment;
 use larch_runtime::{Pause, Scope};
 use larch_telemetry::{Format, Registry};
-use larch_testkit::sim::{self, World};
+use larch_testkit::sim::{self, SimDir, World};
 
 use self::disk::SimDisk;
 use self::server::SimServer;
@@ -43,6 +43,8 @@ scrape_configs:
 struct Scene {
     world: World,
     disk: Arc<SimDisk>,
+    /// The saved rests. They outlive a kill, but not a power cut.
+    saved: SimDir,
     /// One for each client.
     servers: Vec<Arc<SimServer>>,
     server: Arc<SimServer>,
@@ -87,6 +89,7 @@ impl Scene {
             settings.clients.iter().map(|_| Arc::new(SimServer::new(world.env.clone()))).collect();
         Self {
             disk: Arc::new(SimDisk::new(Arc::clone(&world.env.clock))),
+            saved: SimDir::new(0),
             server: Arc::clone(&servers[0]),
             servers,
             world,
@@ -115,6 +118,7 @@ impl Scene {
             control,
             disk: Arc::clone(&self.disk) as _,
             ledger: Some(Arc::new(self.world.wal_dir.clone())),
+            saved: Some(Arc::new(self.saved.clone())),
             keeps_positions: false,
             transports: self.servers.iter().map(|server| Arc::clone(server) as _).collect(),
             forwarder: Forwarder::default(),

@@ -146,7 +146,7 @@ fn a_finished_file_returns_compressed() {
             scene.wait(2000).await;
             scene.disk.rotate(LOG);
             scene.write(LOG, 5);
-            scene.settle().await;
+            scene.world.env.sleep(std::time::Duration::from_secs(400)).await;
             let compressed = scene.disk.gzipped("/log/app.log.1");
             let (start, rest) = compressed.split_at(compressed.len() / 2);
             scene.disk.rename("/log/app.log.1", "/log/app.log.2");

@@ -2,6 +2,9 @@
 //!
 //! A tail has the file at the path, and the earlier files that are not finished yet. It reads the oldest first.
 
+mod doubt;
+mod save;
+mod siblings;
 mod update;
 
 use std::ffi::OsStr;
@@ -12,18 +15,24 @@ use std::time::Duration;
 
 use larch_types::{Monotonic, Timestamp};
 
+pub(crate) use self::doubt::{Admission, may_be_fresh_copy};
+pub(crate) use self::save::SavePass;
+use self::siblings::Siblings;
 use super::claims::Claims;
+use super::content::Content;
 use super::disk::{Disk, Stat};
 use super::format::Format;
+use super::links::RealPath;
 use super::tracked::{Outcome, TrackedFile};
 use crate::ledger::{Block, FileState, Imports, Mark, Place};
 
 /// A rotated file that has not grown for this long is complete, even without a last newline.
 const COMPLETE_AFTER: Duration = Duration::from_secs(5);
 
-/// How long a rotated file stays open: after its writer has moved on, and while that may not have happened.
-const LINGER_WITH_SUCCESSOR: Duration = Duration::from_secs(10);
-const LINGER_ALONE: Duration = Duration::from_secs(300);
+/// How long a rotated file stays open without growing. The newest one may still have writers, such as the old workers of
+/// a web server, and only an open file shows their lines after it is compressed and deleted.
+const SHORT_LINGER: Duration = Duration::from_secs(10);
+const LONG_LINGER: Duration = Duration::from_secs(300);
 
 /// Finished files are remembered while they exist, up to this number. The last few are remembered in any case, because
 /// they may return compressed.
@@ -48,9 +57,23 @@ pub(crate) struct Loss {
     pub(crate) bytes: u64,
 }
 
+/// A file that may have had lines that were never read.
+pub(crate) struct MissingFile {
+    pub(crate) reason: &'static str,
+    pub(crate) path: PathBuf,
+    /// Names the cure too.
+    pub(crate) problem: String,
+}
+
 pub(crate) struct Tail {
     pub(crate) path: PathBuf,
-    real_path: PathBuf,
+    real: RealPath,
+    /// See [`Place::schemes`].
+    schemes: Vec<String>,
+    siblings: Siblings,
+    pub(crate) admission: Admission,
+    /// The file at the path that was not admitted.
+    waiting: Option<Stat>,
     /// Oldest first.
     files: Vec<TrackedFile>,
     finished: Vec<Mark>,
@@ -66,6 +89,7 @@ pub(crate) struct Tail {
     unreadable: Option<Stat>,
     /// The owner takes these.
     pub(crate) losses: Vec<Loss>,
+    pub(crate) missing: Vec<MissingFile>,
     pub(crate) has_new_place: bool,
     pub(crate) has_new_finished: bool,
 }
@@ -81,7 +105,11 @@ impl Tail {
     pub(crate) fn restore(path: PathBuf, place: Place, finished: Vec<Mark>, now: Monotonic) -> Self {
         Self {
             path,
-            real_path: OsStr::from_bytes(&place.real_path).into(),
+            real: RealPath { path: OsStr::from_bytes(&place.real_path).into(), links: place.links },
+            schemes: place.schemes,
+            siblings: Siblings::new(now),
+            admission: Admission::Any,
+            waiting: None,
             files: place.files.into_iter().map(|state| TrackedFile::closed(state, now)).collect(),
             finished,
             modified: place.modified,
@@ -91,6 +119,7 @@ impl Tail {
             needs_search: true,
             unreadable: None,
             losses: Vec::new(),
+            missing: Vec::new(),
             has_new_place: false,
             has_new_finished: false,
         }
@@ -123,7 +152,9 @@ impl Tail {
     pub(crate) fn place(&self) -> Place {
         Place {
             files: self.files.iter().map(|file| file.state.clone()).collect(),
-            real_path: self.real_path.as_os_str().as_bytes().to_vec(),
+            real_path: self.real.path.as_os_str().as_bytes().to_vec(),
+            links: self.real.links.clone(),
+            schemes: self.schemes.clone(),
             modified: self.modified,
             next_file: self.next_file,
             ..Place::default()
@@ -136,7 +167,7 @@ impl Tail {
 
     /// The directory in which rotations happen.
     pub(crate) fn directory(&self) -> Option<&Path> {
-        self.real_path.parent()
+        self.real.path.parent()
     }
 
     /// The file at the path.
@@ -164,7 +195,20 @@ impl Tail {
 
     /// Disk space that only this tail keeps in use.
     pub(crate) fn pinned_bytes(&self) -> u64 {
-        self.files.iter().filter(|file| file.stat.is_deleted).map(|file| file.stat.size).sum()
+        self.files.iter().map(TrackedFile::pinned_bytes).sum()
+    }
+
+    pub(crate) fn has_large_decoder(&self) -> bool {
+        self.files.iter().any(|file| file.content.as_ref().is_some_and(Content::has_large_decoder))
+    }
+
+    pub(crate) fn needs_large_decoder(&self, is_replaying: bool) -> bool {
+        let mut pending = self.files.iter().filter(|file| is_replaying || file.unread_bytes() > 0);
+        pending.any(|file| file.content.as_ref().is_some_and(Content::needs_large_decoder))
+    }
+
+    pub(crate) fn free_decoders(&mut self) {
+        self.files.iter_mut().filter_map(|file| file.content.as_mut()).for_each(Content::rest);
     }
 
     pub(crate) fn set_matched(&mut self, matched: Vec<(PathBuf, Stat)>) {
@@ -204,10 +248,13 @@ impl Tail {
             }
             (None, None) => {}
             (None, Some(stat)) if !is_ours => {
-                self.needs_search |= !around.claims.sight(stat.identity, &self.path, around.now);
+                let is_waiting = self.waiting == Some(stat) && !self.admission.allows(stat.identity);
+                self.needs_search |=
+                    !around.claims.sight(stat.identity, &self.path, around.now) && !is_waiting;
             }
             _ => self.needs_search = true,
         }
+        self.check_siblings(around);
         if self.needs_search && !at_path.is_some_and(|stat| self.must_wait_for(stat, around)) {
             self.unreadable = None;
             self.search(around, true).inspect_err(|error| {
@@ -283,7 +330,7 @@ impl Tail {
     /// Closes the rotated files that are read, idle, and not needed for a replay.
     pub(crate) fn retire(&mut self, now: Monotonic, is_needed: impl Fn(u64) -> bool) {
         let has_successor = self.live().is_some_and(|live| live.size > 0);
-        let linger = if has_successor { LINGER_WITH_SUCCESSOR } else { LINGER_ALONE };
+        let newest = self.files.iter().rfind(|file| !file.is_live).map(|file| file.state.id);
         for file in self.files.iter_mut().filter(|file| !file.is_live) {
             // Another pattern matches the file under its new name.
             if let Some((path, seen)) = file.claim.as_ref().and_then(|claim| claim.sighting()) {
@@ -294,7 +341,11 @@ impl Tail {
         }
         while let Some(index) = self.files.iter().position(|file| {
             let is_done = !file.is_live && file.content.is_some() && file.unread_bytes() == 0;
-            is_done && now.since(file.changed) >= linger && !is_needed(file.state.id)
+            let is_matched = || file.claim.as_ref().is_some_and(|claim| claim.sighting().is_some());
+            let is_old = || has_successor && Some(file.state.id) != newest && !is_matched();
+            is_done
+                && now.since(file.changed) >= if is_old() { SHORT_LINGER } else { LONG_LINGER }
+                && !is_needed(file.state.id)
         }) {
             self.finish(index);
         }
@@ -313,6 +364,16 @@ impl Tail {
             (file.content, file.claim, file.stat) = (None, None, Stat::default());
         }
         self.needs_search = true;
+    }
+
+    /// Closes the deleted files that only wait for late lines.
+    pub(crate) fn release_sent(&mut self, is_needed: impl Fn(u64) -> bool) {
+        let is_sent = |file: &TrackedFile| {
+            file.stat.is_deleted && file.unread_bytes() == 0 && !is_needed(file.state.id)
+        };
+        while let Some(index) = self.files.iter().position(is_sent) {
+            self.finish(index);
+        }
     }
 
     /// Closes a deleted file, to free its space. One without unread bytes goes first, and otherwise the oldest.

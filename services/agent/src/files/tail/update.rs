@@ -1,13 +1,16 @@
 //! Brings the files of a tail up to date with a search: finds the known ones again, and adds the others.
 
+use std::ffi::OsStr;
 use std::io;
 use std::os::unix::ffi::OsStrExt;
 
-use super::{Surroundings, Tail};
+use super::{MissingFile, Surroundings, Tail};
+use crate::files::candidate::Candidate;
 use crate::files::disk::Stat;
 use crate::files::format::Format;
 use crate::files::mark;
-use crate::files::rotation::{Candidate, Search, View};
+use crate::files::rotation::{Search, Sibling, View};
+use crate::files::saved::SAVED;
 use crate::files::tracked::TrackedFile;
 use crate::ledger::{FileState, Mark};
 
@@ -26,54 +29,82 @@ impl Tail {
     pub(super) fn search(&mut self, around: &Surroundings<'_>, adopts: bool) -> io::Result<()> {
         let (matched, finished) = (self.matched.clone(), self.finished.clone());
         for _ in 0..SEARCH_ATTEMPTS {
-            let path = around.disk.resolve(&self.path).unwrap_or_else(|| self.real_path.clone());
+            let real = around.disk.resolve(&self.path).unwrap_or_else(|| self.real.clone());
             let Surroundings { disk, format, claims, .. } = *around;
-            let modified = self.modified;
+            let schemes = self.schemes.clone();
             let search = Search {
                 disk,
                 format,
                 claims,
-                path: &path,
+                real: &real,
+                schemes: &schemes,
                 matched: &matched,
                 finished: &finished,
-                modified,
+                modified: self.modified,
             };
-            if let Some(mut view) = search.view(&mut self.files)? {
-                self.real_path.clone_from(&path);
-                self.relocate(&mut view, around)?;
-                if adopts {
-                    self.adopt(view, &search, around)?;
-                    self.needs_search = false;
-                }
-                break;
+            let Some(mut view) = search.view(&mut self.files)? else { continue };
+            self.real.clone_from(&real);
+            self.relocate(&mut view, &search, around)?;
+            self.learn_from_renames(&view);
+            // The view lacks the other files of a new scheme.
+            if self.schemes != schemes {
+                continue;
             }
+            if adopts {
+                self.adopt(view, &search, around)?;
+                self.needs_search = false;
+            }
+            break;
         }
         Ok(())
     }
 
-    /// Finds the known files again, and drops those that are gone.
-    fn relocate(&mut self, view: &mut View, around: &Surroundings<'_>) -> io::Result<()> {
+    /// Finds the known files again, and drops those that are gone. Stops if it learns a scheme.
+    fn relocate(
+        &mut self,
+        view: &mut View,
+        search: &Search<'_>,
+        around: &Surroundings<'_>,
+    ) -> io::Result<()> {
         let at_path = view.live.as_ref().map(|live| live.stat.identity);
         let mut index = 0;
         while let Some(file) = self.files.get_mut(index) {
             if file.content.is_some() && view.shows_truncation(&file.state) {
                 file.content = None;
             }
-            let found = match &file.content {
+            let is_truncated = at_path.is_some_and(|identity| identity.inode == file.state.mark.inode);
+            let reason = if is_truncated && !file.state.is_deleted { "truncated" } else { "vanished" };
+            let mut found = match &file.content {
                 Some(_) => view.live.take_if(|live| live.stat.identity == file.stat.identity),
-                // Nothing identifies a file that was empty. If it has lines now, it counts as a new one.
-                None if file.state.mark.head.length == 0 => None,
+                // If it is still at the path, or was copied, it counts as a new one.
+                None if file.state.mark.head.length == 0 => view.take_empty(&file.state, around.claims),
                 None => view.take_match(&file.state),
             };
-            let (was_live, unread) = (file.is_live, file.unread_bytes());
+            let is_gone = found.is_none() && file.content.is_none();
+            if is_gone {
+                let state = file.state.clone();
+                let has_content = state.mark.head.length > 0;
+                let stranger = has_content.then(|| search.find_stranger(view, &state.mark)).flatten();
+                if stranger.is_some_and(|path| self.learn(path)) {
+                    return Ok(());
+                }
+                if may_have_grown(&state, view, search) {
+                    self.report_gone(&state, reason);
+                }
+            }
+            let file = &mut self.files[index];
+            if let Some(rest) = saved_rest(file, found.as_mut().and_then(Candidate::size)) {
+                found = Some(rest);
+            }
+            let was_live = file.is_live;
+            let unread = file.unread_bytes();
             if let Some(candidate) = found {
                 attach(file, candidate, around)?;
             } else if let Some(stat) = file.content.as_ref().map(|content| content.stat()).transpose()? {
                 observe_rotated(file, stat, around)?;
             } else {
-                let is_truncated = at_path.is_some_and(|identity| identity.inode == file.state.mark.inode);
-                self.lose(if is_truncated { "truncated" } else { "vanished" }, unread);
-                self.files[index].stat.is_deleted = true;
+                file.stat.is_deleted = true;
+                self.lose(reason, unread);
                 self.finish(index);
                 continue;
             }
@@ -82,10 +113,18 @@ impl Tail {
                 file.changed = around.now;
             }
             let missing = unread.saturating_sub(file.unread_bytes());
-            self.lose("truncated", missing);
+            let is_saved = file.stat.identity == SAVED;
+            self.lose(if is_saved { "vanished" } else { "truncated" }, missing);
             index += 1;
         }
         Ok(())
+    }
+
+    fn report_gone(&mut self, file: &FileState, reason: &'static str) {
+        let problem =
+            "neither it nor a copy is found: if rotated files go elsewhere, name that in rotated_directories";
+        let path = OsStr::from_bytes(&file.path).into();
+        self.missing.push(MissingFile { reason, path, problem: problem.to_owned() });
     }
 
     /// Adds the unknown files.
@@ -94,7 +133,17 @@ impl Tail {
             view.others.remove(newest);
         }
         for mut other in view.others {
-            let Some(size) = other.size() else { continue };
+            let is_new = search.is_new(&other.path, other.stat);
+            let size = match other.content.size(other.stat) {
+                Ok(size) => size,
+                Err(error) => {
+                    view.unreadable
+                        .extend(is_new.then_some((Sibling { path: other.path, stat: other.stat }, error)));
+                    continue;
+                }
+            };
+            // A compressed file keeps the time of its last line, which may be older than the file at the path.
+            let is_successor = !other.is_copy && (is_new || other.content.is_compressed());
             let known = other.known;
             match known {
                 Some(known) if other.is_finished() => {
@@ -102,15 +151,17 @@ impl Tail {
                     self.forget(known);
                     self.remember(mark);
                 }
-                Some(known) if other.has_inode_of(&known) || (search.is_new(&other) && !other.is_copy) => {
+                Some(known) if other.has_inode_of(&known) || is_successor => {
                     self.add(other, known.offset, around)?;
                     self.forget(known);
                 }
-                None if size > 0 && search.is_new(&other) => self.add(other, 0, around)?,
+                None if size > 0 && is_new => self.add(other, 0, around)?,
                 _ => {}
             }
         }
-        if let Some(mut live) = view.live.filter(|live| !around.claims.contains(live.stat.identity)) {
+        let mut live = view.live.filter(|live| !around.claims.contains(live.stat.identity));
+        self.waiting = live.take_if(|live| !self.admission.allows(live.stat.identity)).map(|live| live.stat);
+        if let Some(mut live) = live {
             let (inode, returned) = (live.stat.identity.inode, live.known);
             let (offset, lines) = match self.import.take().filter(|import| import.inode == inode) {
                 Some(import) => imported_start(&import, &mut live, around.format)?,
@@ -125,7 +176,9 @@ impl Tail {
             }
         }
         self.files.sort_by_key(|file| file.is_live);
-        self.forget_finished(|mark| view.inodes.contains(&mark.inode));
+        let siblings = view.listing.siblings;
+        self.forget_finished(|mark| siblings.iter().any(|sibling| sibling.stat.identity.inode == mark.inode));
+        self.note_siblings(siblings, view.unreadable);
         Ok(())
     }
 
@@ -140,6 +193,27 @@ impl Tail {
     }
 }
 
+/// Whether a file that is gone may have had more lines than the ledger knows of.
+fn may_have_grown(file: &FileState, view: &View, search: &Search<'_>) -> bool {
+    if file.is_deleted || search.format.compression.is_some() {
+        return false;
+    }
+    // An empty file is read anew, at the path or as one of the new rotated files.
+    let is_at_path = view
+        .live
+        .as_ref()
+        .is_some_and(|live| live.has_inode_of(&file.mark) && (file.created == 0 || live.has_birth_of(file)));
+    let has_successor = view.others.iter().any(|other| search.is_new(&other.path, other.stat));
+    file.mark.head.length > 0 || !(is_at_path || has_successor)
+}
+
+/// The saved rest of a closed file, unless a file of this size has been found that is as long.
+fn saved_rest(file: &TrackedFile, found: Option<u64>) -> Option<Candidate> {
+    let rest = file.rest.as_ref().filter(|rest| file.content.is_none() && found < Some(rest.end()))?;
+    let mut candidate = Candidate::new(file.path(), rest.open(file.state.mark.modified)).ok()?;
+    candidate.matches(&file.state.mark).then_some(candidate)
+}
+
 /// Continues a file in the candidate, which has its content or the start of it.
 fn attach(file: &mut TrackedFile, mut candidate: Candidate, around: &Surroundings<'_>) -> io::Result<()> {
     let size = candidate.content.size(candidate.stat)?;
@@ -149,6 +223,8 @@ fn attach(file: &mut TrackedFile, mut candidate: Candidate, around: &Surrounding
     }
     mark::set_head(&mut file.state.mark, &candidate.head);
     (file.state.mark.inode, file.state.mark.modified) = (identity.inode, candidate.stat.modified);
+    file.state.is_deleted = candidate.stat.is_deleted;
+    file.state.created = candidate.stat.created;
     // The first bytes of an empty file may have arrived after its head was read.
     file.state.size = if candidate.head.is_empty() { 0 } else { size };
     file.state.path = candidate.path.as_os_str().as_bytes().to_vec();
