@@ -32,7 +32,14 @@ impl Receipt {
         let outcome = match (problems.status(), blocked) {
             (Some(StatusCode::BAD_REQUEST), _) => PushOutcome::Partly(problems.to_string()),
             // The other streams are stored, because collectors drop a batch after a 403.
-            (Some(status), _) => PushOutcome::Blocked { status: status.as_u16(), text: problems.to_string() },
+            (Some(status), _) => {
+                let mut text = problems.to_string();
+                // The agent tells this from a key that is not valid, after which it must repeat the push.
+                if problems.exceeds_grant {
+                    text += &format!("; refused lines: {}", problems.refused_rows());
+                }
+                PushOutcome::Blocked { status: status.as_u16(), text }
+            }
             (None, Some(blocked)) => {
                 PushOutcome::Blocked { status: blocked.status, text: blocked.to_string() }
             }

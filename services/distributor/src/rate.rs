@@ -46,6 +46,8 @@ pub(crate) struct RateExceeded {
     exceeded: Vec<(Demand, u64)>,
     /// Time until the push fits, or `None` if it never will.
     pub(crate) wait: Option<Duration>,
+    /// Whether only a smaller push can pass. A rate of 0 refuses pushes of any size.
+    is_above_burst: bool,
 }
 
 /// Maximum number of buckets. Beyond it, full buckets are removed, because a new bucket is full anyway.
@@ -74,12 +76,14 @@ impl RateLimiter {
         let mut buckets = self.buckets.lock();
         let mut exceeded = Vec::new();
         let mut longest = Some(Duration::ZERO);
+        let mut is_above_burst = false;
         for demand in demands {
             let (rate, burst) = self.rate_of(limits, demand.policy.as_deref());
             let bucket = bucket(&mut buckets, (tenant.clone(), demand.policy.clone()), rate, burst, now);
             if !bucket.tokens.allow(now, demand.bytes) {
                 let wait = bucket.tokens.wait(now, demand.bytes);
                 longest = longest.zip(wait).map(|(one, other)| one.max(other));
+                is_above_burst |= burst > 0 && demand.bytes > burst;
                 exceeded.push((demand.clone(), rate as u64));
             }
         }
@@ -93,7 +97,7 @@ impl RateLimiter {
                 bucket.tokens.give_back(now, demand.bytes);
             }
         }
-        Err(RateExceeded { tenant: tenant.clone(), exceeded, wait: longest })
+        Err(RateExceeded { tenant: tenant.clone(), exceeded, wait: longest, is_above_burst })
     }
 
     /// Takes the bytes of an import from a bucket that live pushes do not use. Its burst is at least one second.
@@ -171,6 +175,9 @@ fn make_room(buckets: &mut HashMap<BucketKey, Bucket>, now: Monotonic) {
 impl fmt::Display for RateExceeded {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let tenant = &self.tenant;
+        // The agent looks for these words, because the same push would fail for ever.
+        let end =
+            if self.is_above_burst { "; this is above the burst size, so send less at once" } else { "" };
         if let [(demand, rate)] = self.exceeded.as_slice() {
             write!(f, "ingestion rate limit exceeded for user {tenant}")?;
             if let Some(policy) = &demand.policy {
@@ -181,7 +188,7 @@ impl fmt::Display for RateExceeded {
                 f,
                 " (limit: {rate} bytes/sec) while attempting to ingest '{lines}' lines totaling '{bytes}' \
                  bytes, reduce log volume or contact your Loki administrator to see if the limit can be \
-                 increased"
+                 increased{end}"
             );
         }
         write!(f, "ingestion rate limit exceeded for user {tenant} across multiple buckets: ")?;
@@ -191,8 +198,9 @@ impl fmt::Display for RateExceeded {
                 policy.as_deref().map_or_else(|| "no policy".to_owned(), |name| format!("policy {name}"));
             write!(f, "{comma}{of} (limit: {rate} bytes/sec, '{lines}' lines totaling '{bytes}' bytes)")?;
         }
-        f.write_str(
-            "; reduce log volume or contact your Loki administrator to see if the limits can be increased",
+        write!(
+            f,
+            "; reduce log volume or contact your Loki administrator to see if the limits can be increased{end}"
         )
     }
 }
@@ -240,7 +248,8 @@ mod tests {
         assert_eq!(admit(0, 7 * MB).unwrap_err().wait, None);
         assert_eq!(admit(1000, 4 * MB), Ok(()));
         assert!(admit(1000, 1).is_err());
-        assert!(admit(60_000, 6 * MB + 1).is_err(), "more than a burst never passes");
+        let text = admit(60_000, 6 * MB + 1).unwrap_err().to_string();
+        assert!(text.ends_with("; this is above the burst size, so send less at once"), "{text}");
         let other: TenantId = "other".parse().unwrap();
         assert_eq!(limiter.admit(at(0), &other, &limits, &[demand(None, MB)]), Ok(()));
     }
@@ -260,7 +269,8 @@ mod tests {
     fn a_zero_rate_rejects_everything() {
         let limits = LimitsSettings { ingestion_rate_mb: 0.0, ..LimitsSettings::default() };
         let tenant: TenantId = "t".parse().unwrap();
-        assert!(limiter(1).admit(at(0), &tenant, &limits, &[demand(None, 1)]).is_err());
+        let error = limiter(1).admit(at(0), &tenant, &limits, &[demand(None, 1)]).unwrap_err();
+        assert!(!error.to_string().contains("burst"), "the agent would drop its lines: {error}");
     }
 
     #[test]

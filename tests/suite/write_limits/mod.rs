@@ -357,7 +357,7 @@ fn of_rates() -> Vec<Case> {
             429,
             "ingestion rate limit exceeded for user slow (limit: 10 bytes/sec) while attempting to ingest '2' \
              lines totaling '110' bytes, reduce log volume or contact your Loki administrator to see if the \
-             limit can be increased",
+             limit can be increased; this is above the burst size, so send less at once",
         )
         .stores(&["x"])
         .discards("rate_limited", 2),
@@ -368,7 +368,7 @@ fn of_rates() -> Vec<Case> {
             429,
             "ingestion rate limit exceeded for user slow (limit: 10 bytes/sec) while attempting to ingest '1' \
              lines totaling '105' bytes, reduce log volume or contact your Loki administrator to see if the \
-             limit can be increased",
+             limit can be increased; this is above the burst size, so send less at once",
         )
         .stores(&["x"])
         .discards("rate_limited", 3),
@@ -378,7 +378,7 @@ fn of_rates() -> Vec<Case> {
             429,
             "ingestion rate limit exceeded for user slow-gold, policy gold (limit: 10 bytes/sec) while \
              attempting to ingest '1' lines totaling '200' bytes, reduce log volume or contact your Loki \
-             administrator to see if the limit can be increased",
+             administrator to see if the limit can be increased; this is above the burst size, so send less at once",
         )
         .discards("rate_limited", 2),
         case(
@@ -429,7 +429,8 @@ fn of_rates() -> Vec<Case> {
              exceeded (limit: 1KB/sec) while attempting to ingest for stream '{app=\"a\", \
              service_name=\"a\"}' totaling 1500B, consider splitting a stream via additional labels or \
              contact your Loki administrator to see if the limit can be increased',\nuser 'slow-stream', total \
-             ignored: 3 out of 3 for stream: {app=\"a\", service_name=\"a\"}",
+             ignored: 3 out of 3 for stream: {app=\"a\", service_name=\"a\"}; this is above the burst size, \
+             so send less at once",
         )
         .stores(&["good"])
         .discards("per_stream_rate_limit", 3),
@@ -441,7 +442,7 @@ fn of_rates() -> Vec<Case> {
              while attempting to ingest for stream '{app=\"a\", service_name=\"a\", tier=\"gold\"}' totaling \
              24B, consider splitting a stream via additional labels or contact your Loki administrator to see \
              if the limit can be increased',\nuser 'slow-gold-stream', total ignored: 1 out of 1 for stream: \
-             {app=\"a\", service_name=\"a\", tier=\"gold\"}",
+             {app=\"a\", service_name=\"a\", tier=\"gold\"}; this is above the burst size, so send less at once",
         )
         .stores(&["good"])
         .discards("per_stream_rate_limit", 1),

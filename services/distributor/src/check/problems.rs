@@ -147,6 +147,8 @@ pub(crate) struct Problems {
     refused: Vec<RefusedRow>,
     /// The highest status of all problems.
     status: Option<StatusCode>,
+    /// Whether a stream was outside the selectors of the grant.
+    pub(crate) exceeds_grant: bool,
 }
 
 /// A rejected row.
@@ -177,6 +179,7 @@ impl Problems {
     pub(crate) fn add_records(&mut self, problem: &Problem<'_>, records: impl IntoIterator<Item = u32>) {
         let (status, message) = (problem.status(), self.add_message(problem).map(|place| place as u32));
         self.status = self.status.max(Some(status));
+        self.exceeds_grant |= matches!(problem, Problem::NotGranted { .. });
         self.refused.extend(records.into_iter().map(|record| RefusedRow { record, status, message }));
     }
 

@@ -489,7 +489,7 @@ fn rate_limits_reject_whole_pushes() {
     );
     let text = "ingestion rate limit exceeded for user t (limit: 1024 bytes/sec) while attempting to ingest '2' \
                 lines totaling '1025' bytes, reduce log volume or contact your Loki administrator to see if the \
-                limit can be increased";
+                limit can be increased; this is above the burst size, so send less at once";
     let counted =
         check(Case { limits: limits.clone(), streams: &streams, status: 429, text, ..Case::default() });
     let want = [("greater_than_max_sample_age".to_owned(), 1), ("rate_limited".to_owned(), 2)];

@@ -100,6 +100,7 @@ fn the_final_labels_count() {
         ] {
             let answer = distributor.push_json(&body(&distributor, &[labels, json!({"stage": "dev"})])).await;
             assert_eq!((answer.status, answer.text.matches(REFUSAL).count()), (403, 1), "{answer:?}");
+            assert!(answer.text.trim_end().ends_with("; refused lines: 1"), "{answer:?}");
         }
         assert_eq!(stored_labels(&distributor), [r#"{env="dev", service_name="unknown_service"}"#; 4]);
     });

@@ -80,8 +80,12 @@ pub(crate) struct StreamLimits<'l> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum StreamRefusal {
     StreamLimit,
-    LabelBytes { limit: u64 },
+    LabelBytes {
+        limit: u64,
+    },
     RateLimit,
+    /// The rate limit never allows this many bytes at once.
+    AboveBurst,
 }
 
 /// Numbers for metrics.
@@ -164,7 +168,14 @@ impl Streams {
         stream.last_push = now;
         stream.bucket.set(now, rate, burst);
         let is_free = limits.rate == 0;
-        if is_free || stream.bucket.allow(now, push.bytes) { Ok(()) } else { Err(StreamRefusal::RateLimit) }
+        if is_free || stream.bucket.allow(now, push.bytes) {
+            return Ok(());
+        }
+        Err(if burst > 0 && push.bytes > burst {
+            StreamRefusal::AboveBurst
+        } else {
+            StreamRefusal::RateLimit
+        })
     }
 
     /// Gives the bytes of a push back to the rate limit. For pushes that were refused after [`Streams::admit`].
@@ -342,11 +353,7 @@ mod tests {
         assert_eq!(streams.admit(push(1, 1), LIMITS, at(0)), Err(StreamRefusal::RateLimit));
         assert_eq!(streams.admit(push(2, 100), LIMITS, at(0)), Ok(()));
         assert_eq!(streams.admit(push(1, 20), LIMITS, at(2)), Ok(()));
-        assert_eq!(
-            streams.admit(push(2, 101), LIMITS, at(100)),
-            Err(StreamRefusal::RateLimit),
-            "more than the burst"
-        );
+        assert_eq!(streams.admit(push(2, 101), LIMITS, at(100)), Err(StreamRefusal::AboveBurst));
         let unlimited = StreamLimits { rate: 0, ..LIMITS };
         assert_eq!(streams.admit(push(2, 101), unlimited, at(100)), Ok(()));
     }

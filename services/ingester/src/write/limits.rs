@@ -6,7 +6,8 @@ use tracing::info;
 
 use super::Writer;
 use super::refusal::{
-    MAX_TEXT_BYTES, over_a_limit, too_fast, too_many_imported_streams, too_many_label_bytes, too_many_streams,
+    MAX_TEXT_BYTES, above_burst, over_a_limit, too_fast, too_many_imported_streams, too_many_label_bytes,
+    too_many_streams,
 };
 use crate::shared::log::PendingPush;
 use crate::tenants::Tenant;
@@ -71,12 +72,15 @@ pub(super) fn apply(
             StreamRefusal::StreamLimit => too_many_streams(&tenant.id, &stream),
             StreamRefusal::LabelBytes { limit } => too_many_label_bytes(&tenant.id, limit),
             StreamRefusal::RateLimit => too_fast(&tenant.id, &stream, rate, writer.max_named_rows),
+            StreamRefusal::AboveBurst => {
+                above_burst(too_fast(&tenant.id, &stream, rate, writer.max_named_rows))
+            }
         };
         text_bytes += failure.text.len();
         outcomes[place].refusal = Some(failure);
         outcomes[place].reason = Some(match refusal {
             StreamRefusal::StreamLimit | StreamRefusal::LabelBytes { .. } => RefusalReason::StreamLimit,
-            StreamRefusal::RateLimit => RefusalReason::StreamRate,
+            StreamRefusal::RateLimit | StreamRefusal::AboveBurst => RefusalReason::StreamRate,
         });
     }
     request.streams = admitted;

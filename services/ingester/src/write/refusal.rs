@@ -71,6 +71,12 @@ pub(super) fn too_fast(tenant: &TenantId, stream: &AppendStream, rate: u64, max_
     Failure { kind: ErrorKind::TooMany, text }
 }
 
+/// Adds that waiting cannot help. The agent looks for these words at the end.
+pub(super) fn above_burst(mut failure: Failure) -> Failure {
+    failure.text += "; this is above the burst size, so send less at once";
+    failure
+}
+
 /// Writing to a `String` never fails.
 fn write_text(text: &mut String, arguments: std::fmt::Arguments<'_>) {
     let _always_ok = text.write_fmt(arguments);
