@@ -106,7 +106,7 @@ impl Sender {
         max_streams: usize,
     ) -> Self {
         // With a 0 at the start, `increase()` sees the first drop.
-        for reason in ["ingester_error", "rate_limited", "stream_limited", "line_too_long"] {
+        for reason in ["ingester_error", "rate_limited", "stream_limited", "line_too_long", "not_granted"] {
             metrics.count_dropped([&outbox.host, &outbox.settings.tenant_id, reason], 0, 0);
         }
         Self {
@@ -194,6 +194,9 @@ impl Sender {
         } else {
             self.warn(&tenant, status, verdict, &answer);
         }
+        if verdict == Verdict::TooLarge && batch.rows <= 1 {
+            self.warn_of_dropped_line(&tenant, &batch);
+        }
         self.warn_of_large_line(&tenant, &queue, &batch, verdict);
         self.react(&tenant, &mut queue, batch, verdict, &answer);
 
@@ -244,6 +247,10 @@ impl Sender {
                 give_up("ingester_error", refused);
                 self.metrics.sent_entries.with([host]).add(batch.rows - refused);
             }
+            Verdict::NotGranted(refused) => {
+                give_up("not_granted", refused.min(batch.rows));
+                self.metrics.sent_entries.with([host]).add(batch.rows.saturating_sub(refused));
+            }
             Verdict::TooLarge if batch.rows <= 1 => give_up("line_too_long", batch.rows),
             Verdict::TooLarge => {
                 queue.batch_bytes = batch.bytes.div_ceil(2);
@@ -287,18 +294,35 @@ impl Sender {
         verdict: Verdict,
         answer: &Result<Response<Bytes>, String>,
     ) {
-        let throttle = self.warnings.entry(status).or_insert_with(|| Throttle::new(1, WARNING_PERIOD));
+        let kind = if matches!(verdict, Verdict::NotGranted(_)) { "not granted".to_owned() } else { status };
+        let throttle = self.warnings.entry(kind).or_insert_with(|| Throttle::new(1, WARNING_PERIOD));
         let Some(suppressed) = throttle.admit(self.env.clock.monotonic()) else { return };
         let (host, error) = (self.outbox.host.as_str(), describe(answer));
         match verdict {
-            Verdict::Refused | Verdict::Blocked => {
+            Verdict::Refused | Verdict::NotGranted(_) | Verdict::Blocked => {
                 warn!(host, tenant, error, suppressed, "the server refused lines; they are dropped");
             }
             _ => warn!(host, tenant, error, suppressed, "a push failed"),
         }
     }
 
-    /// The answer names the rate but not the burst size, so it never proves that the line cannot pass.
+    fn warn_of_dropped_line(&mut self, tenant: &str, batch: &Batch) {
+        let throttle = self
+            .warnings
+            .entry("dropped line".to_owned())
+            .or_insert_with(|| Throttle::new(1, WARNING_PERIOD));
+        let Some(suppressed) = throttle.admit(self.env.clock.monotonic()) else { return };
+        warn!(
+            host = self.outbox.host,
+            tenant,
+            stream = batch.parts.first().map(|part| part.labels.as_str()),
+            bytes = batch.bytes,
+            suppressed,
+            "one line is larger than the server takes at once, and is dropped: raise its ingestion_burst_size_mb or per_stream_rate_limit_burst, or cut lines with the agent's limits_config.max_line_size_truncate"
+        );
+    }
+
+    /// Servers other than Larch do not say that a push is above the burst size, so nothing proves that it cannot pass.
     fn warn_of_large_line(&mut self, tenant: &str, queue: &TenantQueue, batch: &Batch, verdict: Verdict) {
         let (retry, limit) = match verdict {
             Verdict::RateLimited => (queue.retry, "ingestion_burst_size_mb"),

@@ -3,6 +3,9 @@
 use bytes::Bytes;
 use http::Response;
 
+/// Larch ends a 429 with this if waiting cannot help. At the end of the text, no label can imitate it.
+const ABOVE_BURST: &str = "; this is above the burst size, so send less at once";
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Verdict {
     Accepted,
@@ -10,6 +13,8 @@ pub(super) enum Verdict {
     Blocked,
     /// The server will never take these rows. It stored the other rows of the push.
     Refused,
+    /// The key is valid, but may not write this many of the rows. The server stored the others.
+    NotGranted(u64),
     TooLarge,
     /// A limit of the whole tenant.
     RateLimited,
@@ -26,7 +31,9 @@ impl Verdict {
             400 if wants_tls(response) => Self::Failed,
             260 => Self::Blocked,
             200..300 => Self::Accepted,
+            403 => rows_outside_grant(response).map_or(Self::Failed, Self::NotGranted),
             413 => Self::TooLarge,
+            429 if response.body().trim_ascii_end().ends_with(ABOVE_BURST.as_bytes()) => Self::TooLarge,
             429 => {
                 let text = String::from_utf8_lossy(response.body()).to_lowercase();
                 let is_of_stream = text.contains("stream rate limit") || text.contains("stream limit");
@@ -36,6 +43,11 @@ impl Verdict {
             _ => Self::Failed,
         }
     }
+}
+
+/// Larch ends a 403 with `; refused lines: 3` only if it has accepted the key, and looked at each stream.
+fn rows_outside_grant(response: &Response<Bytes>) -> Option<u64> {
+    String::from_utf8_lossy(response.body()).trim_end().rsplit_once("; refused lines: ")?.1.parse().ok()
 }
 
 /// Whether Go's server or nginx answers a plain request on its TLS port. Neither has looked at the rows.
@@ -56,6 +68,9 @@ pub(super) fn describe(answer: &Result<Response<Bytes>, String>) -> String {
     let text: String = String::from_utf8_lossy(response.body()).trim().chars().take(MAX_CHARS).collect();
     let cure = match response.status().as_u16() {
         400 if wants_tls(response) => ": begin the URL with https://",
+        403 if rows_outside_grant(response).is_some() => {
+            ": widen the selectors of the key, or drop these lines with a rule"
+        }
         401 | 403 => ": check the tenant and the key",
         300..=399 | 404 | 405 => ": configure the final URL, which usually ends with /loki/api/v1/push",
         _ => "",
