@@ -32,6 +32,8 @@ const MAX_CALLS: usize = 8;
 pub(super) enum ApiError {
     #[error("the daemon answers 404: check the host of docker_sd_configs")]
     NotFound,
+    #[error("the daemon answers 409: the container is dead or being removed")]
+    Removed,
     #[error("the daemon answers 403: allow the agent to read containers")]
     Forbidden,
     #[error("{0}")]
@@ -92,6 +94,7 @@ impl Api {
         match head.status {
             StatusCode::OK => Ok(body),
             StatusCode::NOT_FOUND => Err(ApiError::NotFound),
+            StatusCode::CONFLICT => Err(ApiError::Removed),
             StatusCode::FORBIDDEN => Err(ApiError::Forbidden),
             status => {
                 let text = Limited::new(body, MAX_ERROR_BYTES).collect().await.unwrap_or_default().to_bytes();

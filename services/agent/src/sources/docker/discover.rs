@@ -6,17 +6,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use http_body_util::BodyExt;
-use larch_client::percent_encode;
 use larch_pipeline::Stream;
 use larch_types::Timestamp;
 use parking_lot::Mutex;
-use serde_json::json;
-use tokio::sync::Notify;
 use tokio::time::{Instant, timeout};
 
 use super::api::{Api, ApiError};
 use super::container::{Container, Network};
+use super::events::{Events, Newcomer};
 use super::follow::Follower;
 use super::settings::DockerSettings;
 use crate::intake::{Job, LabelMap, Stopped, Target, TargetKind};
@@ -48,8 +45,7 @@ pub(super) struct Lister {
     job: Job,
     api: Arc<Api>,
     claims: Claims,
-    /// Asks for a list before its time.
-    wake: Arc<Notify>,
+    events: Arc<Events>,
     known: BTreeMap<String, Known>,
     /// Rows of the containers that a rule drops, by id.
     dropped: BTreeMap<String, Target>,
@@ -57,19 +53,16 @@ pub(super) struct Lister {
 
 impl Lister {
     pub(super) fn spawn(settings: &DockerSettings, api: Api, claims: &Claims, job: &Job) {
+        let api = Arc::new(api);
         let lister = Self {
             settings: settings.clone(),
             job: job.clone(),
-            api: Arc::new(api),
+            events: Events::spawn(settings, &api, job),
+            api,
             claims: Arc::clone(claims),
-            wake: Arc::default(),
             known: BTreeMap::new(),
             dropped: BTreeMap::new(),
         };
-        job.spawn(
-            "docker events",
-            wake_on_events(Arc::clone(&lister.api), Arc::clone(&lister.wake), job.clone()),
-        );
         job.spawn("docker list", lister.run());
     }
 
@@ -78,12 +71,12 @@ impl Lister {
         let (first_start, mut kept) = (self.first_start().await?, Instant::now());
         loop {
             let mut pause = self.settings.refresh_interval.to_std();
+            // If one of these is not in a later list, it is gone.
+            let started = self.events.started();
             match self.list().await {
                 Ok((containers, networks)) => {
                     self.remove_missing(&containers).await?;
-                    for container in &containers {
-                        self.update(container, &networks, first_start);
-                    }
+                    self.update_all(&containers, &networks, started, first_start);
                     report(&target, None);
                 }
                 Err(error) => {
@@ -100,7 +93,7 @@ impl Lister {
                 }
             }
             self.job.env.sleep(MIN_INTERVAL).await;
-            drop(timeout(pause.saturating_sub(MIN_INTERVAL), self.wake.notified()).await);
+            drop(timeout(pause.saturating_sub(MIN_INTERVAL), self.events.wake.notified()).await);
         }
     }
 
@@ -116,12 +109,7 @@ impl Lister {
     }
 
     async fn list(&self) -> Result<(Vec<Container>, Vec<Network>), ApiError> {
-        let mut filters = BTreeMap::<&str, Vec<&String>>::new();
-        for filter in &self.settings.filters {
-            filters.entry(&filter.name).or_default().extend(&filter.values);
-        }
-        let path = format!("/containers/json?all=1&filters={}", percent_encode(&json!(filters).to_string()));
-        let containers = self.api.get(&path).await?;
+        let containers = self.api.get(&self.settings.list_path(None)).await?;
         let networks = match self.api.get("/networks").await {
             // Proxies in front of the socket often allow only containers.
             Err(ApiError::Forbidden | ApiError::NotFound) => Vec::new(),
@@ -146,12 +134,43 @@ impl Lister {
         Ok(())
     }
 
-    fn update(&mut self, container: &Container, networks: &[Network], first_start: Timestamp) {
+    fn update_all(
+        &mut self,
+        listed: &[Container],
+        networks: &[Network],
+        started: BTreeSet<String>,
+        first_start: Timestamp,
+    ) {
+        for id in started {
+            let Some(mut newcomer) = self.events.take(&id) else { continue };
+            let created = newcomer.container.take();
+            if let Some(container) = listed.iter().find(|container| container.id == id).or(created.as_ref()) {
+                self.update(container, networks, first_start, Some(newcomer));
+            }
+        }
+        for container in listed {
+            if !self.events.is_newcomer(&container.id) {
+                self.update(container, networks, first_start, None);
+            }
+        }
+    }
+
+    fn update(
+        &mut self,
+        container: &Container,
+        networks: &[Network],
+        first_start: Timestamp,
+        newcomer: Option<Newcomer>,
+    ) {
         let id = &container.id;
         match self.known.get(id) {
             Some(known) if known.is_active() => return,
             // The status of a stopped container changes if it runs again, and ever more rarely as it ages.
-            Some(known) if !container.is_running() && known.status == container.status => return,
+            Some(known)
+                if !container.is_running() && known.status == container.status && newcomer.is_none() =>
+            {
+                return;
+            }
             None if self.claims.lock().contains(id) => return,
             _ => {}
         }
@@ -180,14 +199,17 @@ impl Lister {
             target: Arc::clone(&known.target),
             streams,
             first_start,
+            is_expected: newcomer.is_some() || container.is_running() || !self.known.contains_key(id),
         };
-        let (activity, wake) = (Arc::clone(&known.activity), Arc::clone(&self.wake));
+        let log = newcomer.and_then(|newcomer| newcomer.log);
+        let activity = Arc::clone(&known.activity);
+        let events = Arc::clone(&self.events);
         self.known.insert(id.clone(), known);
         self.job.spawn("docker container", async move {
-            if follower.run().await.is_ok() {
+            if follower.run(log).await.is_ok() {
                 drop(activity);
                 // The container may have started again since the follower's last look.
-                wake.notify_one();
+                events.wake.notify_one();
             }
         });
     }
@@ -218,20 +240,5 @@ impl Lister {
 impl Known {
     fn is_active(&self) -> bool {
         Arc::strong_count(&self.activity) > 1
-    }
-}
-
-/// Events only shorten the wait for the next list, so their failures do not matter.
-async fn wake_on_events(api: Arc<Api>, wake: Arc<Notify>, job: Job) {
-    let filters = json!({"type": ["container"], "event": ["start", "destroy"]});
-    let path = format!("/events?filters={}", percent_encode(&filters.to_string()));
-    loop {
-        if let Ok(mut events) = api.open(&path).await {
-            wake.notify_one();
-            while let Some(Ok(_)) = events.frame().await {
-                wake.notify_one();
-            }
-        }
-        job.env.sleep(RETRY).await;
     }
 }

@@ -4,10 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use http_body_util::BodyExt;
+use hyper::body::Incoming;
 use larch_pipeline::Stream;
 use larch_telemetry::Spec;
 use larch_types::Timestamp;
 use tokio::time::{Instant, timeout, timeout_at};
+use tracing::warn;
 
 use super::api::{Api, ApiError};
 use super::assemble::{Assembler, Cursor, Line};
@@ -58,27 +60,61 @@ pub(super) struct Follower {
     pub(super) streams: [Option<Arc<Stream>>; 2],
     /// A container without a cursor that ended before this time is history, and is not read.
     pub(super) first_start: Timestamp,
+    /// Whether it probably has lines that no earlier follower has read.
+    pub(super) is_expected: bool,
+}
+
+/// A response with the lines of a container.
+pub(super) struct OpenLog {
+    pub(super) body: Incoming,
+    pub(super) has_terminal: bool,
+}
+
+pub(super) fn logs_path(id: &str, follows: bool, since: i64) -> String {
+    format!("/containers/{id}/logs?stdout=1&stderr=1&timestamps=1&follow={}&since={since}", u8::from(follows))
+}
+
+pub(super) fn report_removed(job: &Job, container: &str) {
+    errors(job, "docker", "vanished").inc();
+    warn!(
+        job = &*job.name,
+        container,
+        "a container was removed before its log was read, so lines may be lost: run it without --rm"
+    );
 }
 
 impl Follower {
-    /// Returns when all lines of a stopped or removed container are stored.
-    pub(super) async fn run(&self) -> Result<(), Stopped> {
+    /// Returns when all lines of a stopped or removed container are stored. `log` has them from their start.
+    pub(super) async fn run(&self, log: Option<OpenLog>) -> Result<(), Stopped> {
         let saved = self.feed.cursor().await?;
         let mut assembler = Assembler::new(Cursor::parse(saved.as_deref().unwrap_or_default()));
         self.target.update(|state| state.details.extend(saved.clone().map(|cursor| ("position", cursor))));
         let (mut started_at, mut pause) = (None, MIN_PAUSE);
+        let mut log = log.filter(|_| saved.is_none());
+        // Whether the last response has reached its end.
+        let mut is_read = !self.is_expected;
         loop {
             let before = assembler.cursor();
-            let outcome = self.read_run(saved.is_some(), &mut started_at, &mut assembler).await;
+            let outcome = match log.take() {
+                Some(log) => self.read_log(log, true, &mut assembler).await,
+                None => self.read_run(saved.is_some(), &mut started_at, &mut assembler).await,
+            };
             if assembler.cursor() != before {
                 pause = MIN_PAUSE;
             }
             match outcome {
-                Ok(true) => {}
-                Ok(false) | Err(ReadError::Api(ApiError::NotFound)) => break,
+                Ok(true) => is_read = true,
+                Ok(false) => break,
+                Err(ReadError::Api(ApiError::NotFound | ApiError::Removed)) => {
+                    if !is_read {
+                        report_removed(&self.job, &self.id);
+                    }
+                    break;
+                }
                 Err(ReadError::Stopped(stopped)) => return Err(stopped),
                 Err(ReadError::Silent) => continue,
                 Err(error) => {
+                    is_read = false;
                     errors(&self.job, "docker", "read").inc();
                     report(&self.target, Some(error.to_string()));
                 }
@@ -108,27 +144,38 @@ impl Follower {
         if started_at.replace(run.started_at.clone()).is_some_and(|earlier| earlier != run.started_at) {
             self.store(assembler.finish(), assembler).await?;
         }
-        *assembler = Assembler::new(assembler.cursor());
+        let path = logs_path(&self.id, run.running, assembler.cursor().since);
         report(&self.target, None);
-        self.target.update(|state| _ = state.details.insert("running", run.running.to_string()));
-        let (id, follow, since) = (&self.id, u8::from(run.running), assembler.cursor().since);
-        let path =
-            format!("/containers/{id}/logs?stdout=1&stderr=1&timestamps=1&follow={follow}&since={since}");
+        let body = timeout(MAX_SILENCE, self.api.open(&path)).await.or(Err(ReadError::Silent))??;
+        // Only now is it certain that an unfinished line comes again.
+        *assembler = Assembler::new(assembler.cursor());
+        self.read_log(OpenLog { body, has_terminal: config.tty }, run.running, assembler).await
+    }
+
+    /// Stores the lines of a response, and returns `is_running`.
+    async fn read_log(
+        &self,
+        log: OpenLog,
+        is_running: bool,
+        assembler: &mut Assembler,
+    ) -> Result<bool, ReadError> {
+        report(&self.target, None);
+        self.target.update(|state| _ = state.details.insert("running", is_running.to_string()));
         let mut lines = Vec::new();
-        let outcome = self.read_response(&path, Splitter::new(config.tty), assembler, &mut lines).await;
+        let outcome =
+            self.read_response(log.body, Splitter::new(log.has_terminal), assembler, &mut lines).await;
         self.store(lines, assembler).await?;
-        outcome.map(|()| run.running)
+        outcome.map(|()| is_running)
     }
 
     /// Leaves the lines that it has not stored in `lines`.
     async fn read_response(
         &self,
-        path: &str,
+        mut body: Incoming,
         mut splitter: Splitter,
         assembler: &mut Assembler,
         lines: &mut Vec<Line>,
     ) -> Result<(), ReadError> {
-        let mut body = timeout(MAX_SILENCE, self.api.open(path)).await.or(Err(ReadError::Silent))??;
         let (mut pieces, mut bytes, mut deadline) = (Vec::new(), 0, None);
         loop {
             let frame = match deadline {

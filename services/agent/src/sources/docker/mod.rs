@@ -4,6 +4,7 @@ mod api;
 mod assemble;
 mod container;
 mod discover;
+mod events;
 mod follow;
 mod pieces;
 mod settings;

@@ -1,7 +1,11 @@
 //! An element of `docker_sd_configs`.
 
+use std::collections::BTreeMap;
+
+use larch_client::percent_encode;
 use larch_types::{InvalidSetting, Span, ensure};
 use serde::{Deserialize, Serialize};
+use serde_json::json;
 
 use crate::connection::{BasicAuth, TlsSettings};
 
@@ -46,6 +50,18 @@ impl Default for DockerSettings {
 }
 
 impl DockerSettings {
+    /// Lists all containers that pass the filters. With an id, the list has no others, unless a filter names them.
+    pub(super) fn list_path(&self, id: Option<&str>) -> String {
+        let mut filters = BTreeMap::<&str, Vec<&str>>::new();
+        for filter in &self.filters {
+            filters.entry(&filter.name).or_default().extend(filter.values.iter().map(String::as_str));
+        }
+        if let Some(id) = id {
+            filters.entry("id").or_insert_with(|| vec![id]);
+        }
+        format!("/containers/json?all=1&filters={}", percent_encode(&json!(filters).to_string()))
+    }
+
     pub(crate) fn check(&self) -> Result<(), InvalidSetting> {
         let scheme = self.host.split_once("://").map_or("", |(scheme, _)| scheme);
         let is_known = matches!(scheme, "unix" | "tcp" | "http" | "https");
