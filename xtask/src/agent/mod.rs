@@ -1,5 +1,6 @@
 //! Runs larch-agent against real sources, where they are installed. A query must return each line once.
 
+mod docker;
 mod journal;
 mod logrotate;
 mod podman;
@@ -20,7 +21,8 @@ const STOP_BUDGET: Duration = Duration::from_secs(40);
 
 type Check = fn(&Stage) -> Result<(), Failure>;
 
-const CHECKS: [(&str, Check); 4] = [
+const CHECKS: [(&str, Check); 5] = [
+    ("docker", docker::check),
     ("podman", podman::check),
     ("journal", journal::check),
     ("rsyslog", rsyslog::check),

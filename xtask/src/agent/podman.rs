@@ -1,6 +1,5 @@
 //! Containers of podman, read through its Docker API while the agent is killed again and again.
 
-use std::fs;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
@@ -97,18 +96,8 @@ impl Podman<'_> {
     }
 
     fn import(&self, busybox: &Path) -> Result<(), Failure> {
-        let folder = self.stage.make_folder("image/bin")?;
-        fs::copy(busybox, folder.join("sh")).map_err(|e| Failure::because("copy busybox", e))?;
-        for name in ["seq", "usleep"] {
-            fs::hard_link(folder.join("sh"), folder.join(name))
-                .map_err(|e| Failure::because("link busybox", e))?;
-        }
-        output(
-            Command::new("tar")
-                .args(["-C", "image", "-cf", "image.tar", "."])
-                .current_dir(&self.stage.folder),
-        )?;
-        output(&mut self.command(&["import", "image.tar", "localhost/busybox"])).map(drop)
+        let archive = self.stage.pack_busybox(busybox)?;
+        output(self.command(&["import"]).arg(archive).arg("localhost/busybox")).map(drop)
     }
 
     fn run(&self, flags: &[&str], script: &str) -> Result<(), Failure> {

@@ -58,6 +58,18 @@ impl Stage {
         Ok(agent)
     }
 
+    /// Returns an archive with the files of an image that has a shell.
+    pub(super) fn pack_busybox(&self, busybox: &Path) -> Result<PathBuf, Failure> {
+        let folder = self.make_folder("image/bin")?;
+        fs::copy(busybox, folder.join("sh")).map_err(|e| Failure::because("copy busybox", e))?;
+        for name in ["seq", "usleep"] {
+            fs::hard_link(folder.join("sh"), folder.join(name))
+                .map_err(|e| Failure::because("link busybox", e))?;
+        }
+        output(Command::new("tar").args(["-C", "image", "-cf", "image.tar", "."]).current_dir(&self.folder))?;
+        Ok(self.folder.join("image.tar"))
+    }
+
     pub(super) fn docker_host(&self) -> String {
         format!("unix://{}/docker.sock", self.folder.display())
     }
@@ -93,7 +105,7 @@ impl Stage {
         })
     }
 
-    fn rows(&self, selector: &str) -> Result<Vec<Row>, Failure> {
+    pub(super) fn rows(&self, selector: &str) -> Result<Vec<Row>, Failure> {
         let (start, end) = (now().as_secs() - 3600, now().as_secs() + 60);
         let path = format!("/loki/api/v1/query_range?start={start}&end={end}&limit=5000&");
         let mut rows = Vec::new();
