@@ -123,7 +123,8 @@ impl Search<'_> {
     /// The stranger that has the content of a file that is gone.
     pub(super) fn find_stranger<'v>(&self, view: &'v View, mark: &Mark) -> Option<&'v Path> {
         let is_truncated = view.live.as_ref().is_some_and(|live| live.has_inode_of(mark));
-        for (path, _) in &view.listing.strangers {
+        // Every file begins with an empty one.
+        for (path, _) in view.listing.strangers.iter().filter(|_| mark.head.length > 0) {
             let Ok(Some(stat)) = self.disk.stat(path) else { continue };
             if self.claims.contains(stat.identity) || !may_be_copy(mark, stat) {
                 continue;

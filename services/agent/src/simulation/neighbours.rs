@@ -109,3 +109,22 @@ fn files_keep_the_extension_while_the_agent_is_down() {
         }
     }
 }
+
+#[test]
+fn files_keep_the_extension_and_are_compressed_at_once() {
+    check(FILES, async |scene| {
+        scene.write(LOG, 5);
+        scene.settle().await;
+        for number in [3, 2, 1] {
+            scene.disk.compress_with("gzip", LOG, &format!("/log/app.{number}.log.gz"));
+            scene.disk.append(LOG, "");
+            if number == 3 {
+                scene.settle().await;
+                go_down(scene).await;
+            }
+            scene.wait(1000).await;
+            scene.write(LOG, 5);
+        }
+        scene.start().await;
+    });
+}

@@ -80,15 +80,16 @@ impl Tail {
                 None if file.state.mark.head.length == 0 => view.take_empty(&file.state, around.claims),
                 None => view.take_match(&file.state),
             };
-            let is_gone = found.is_none() && file.content.is_none();
-            if is_gone {
+            let stat = file.content.as_ref().map(|content| content.stat()).transpose()?;
+            let is_gone = found.is_none() && stat.is_none();
+            // It may have been compressed too quickly for its rotated name to be seen.
+            let is_just_deleted = file.is_live && stat.is_some_and(|stat| stat.is_deleted);
+            if is_gone || is_just_deleted {
                 let state = file.state.clone();
-                let has_content = state.mark.head.length > 0;
-                let stranger = has_content.then(|| search.find_stranger(view, &state.mark)).flatten();
-                if stranger.is_some_and(|path| self.learn(path)) {
+                if search.find_stranger(view, &state.mark).is_some_and(|path| self.learn(path)) {
                     return Ok(());
                 }
-                if may_have_grown(&state, view, search) {
+                if is_gone && may_have_grown(&state, view, search) {
                     self.report_gone(&state, reason);
                 }
             }
@@ -100,7 +101,7 @@ impl Tail {
             let unread = file.unread_bytes();
             if let Some(candidate) = found {
                 attach(file, candidate, around)?;
-            } else if let Some(stat) = file.content.as_ref().map(|content| content.stat()).transpose()? {
+            } else if let Some(stat) = stat {
                 observe_rotated(file, stat, around)?;
             } else {
                 file.stat.is_deleted = true;
