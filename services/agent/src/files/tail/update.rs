@@ -245,11 +245,13 @@ fn attach(file: &mut TrackedFile, mut candidate: Candidate, around: &Surrounding
 
 /// Updates an open file that does not have the path. Nothing truncates it there, so its head is safe to take.
 fn observe_rotated(file: &mut TrackedFile, stat: Stat, around: &Surroundings<'_>) -> io::Result<()> {
-    if let Some(content) = file.content.as_mut().filter(|_| file.state.mark.head.length == 0) {
+    let was_empty = file.state.mark.head.length == 0;
+    if let Some(content) = file.content.as_mut().filter(|_| was_empty) {
         let head = mark::read_head(content)?;
         file.set_head(&head, around.format);
     }
-    if stat != file.stat {
+    // A poll takes the state of an empty file, but not its size.
+    if stat != file.stat || was_empty {
         file.observe(stat, around.format, around.now)?;
     }
     Ok(())
