@@ -23,6 +23,8 @@ pub(crate) struct JobSetup {
     pub(crate) names_services: bool,
     /// Whether the files of its first scan are read from their end.
     pub(crate) tails_from_end: bool,
+    /// Whether a new path also gets all files that were rotated from it. Those of a pod are few, and are its log.
+    pub(crate) reads_all_rotated: bool,
 }
 
 pub(super) struct Lane {

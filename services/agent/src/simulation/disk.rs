@@ -10,7 +10,8 @@ use parking_lot::Mutex;
 use rustix::io::Errno;
 
 use crate::collect::Control;
-use crate::files::{DirEntry, Disk, EntryKind, Handle, Identity, Stat};
+use crate::files::{DirEntry, Disk, EntryKind, Handle, Identity, RealPath, Stat};
+use crate::ledger::Link;
 
 pub(super) struct SimDisk {
     clock: Arc<dyn Clock>,
@@ -115,6 +116,47 @@ impl SimDisk {
         self.remove(path);
     }
 
+    /// Replaces a file with `to`, in the format of this program. As in logrotate, it keeps its time.
+    pub(super) fn compress_with(&self, program: &str, path: &str, to: &str) {
+        let plain = self.content(path);
+        let bytes = match program {
+            "bzip2" => {
+                let mut encoder = bzip2::write::BzEncoder::new(Vec::new(), bzip2::Compression::fast());
+                encoder.write_all(&plain).unwrap();
+                encoder.finish().unwrap()
+            }
+            "xz" => {
+                let options = lzma_rust2::XzOptions::with_preset(0);
+                let mut encoder = lzma_rust2::XzWriter::new(Vec::new(), options).unwrap();
+                encoder.write_all(&plain).unwrap();
+                encoder.finish().unwrap()
+            }
+            "lz4" => {
+                let mut encoder = lz4_flex::frame::FrameEncoder::new(Vec::new());
+                encoder.write_all(&plain).unwrap();
+                encoder.finish().unwrap()
+            }
+            "zstd" => zstd::encode_all(&plain[..], 1).unwrap(),
+            _ => self.gzipped(path),
+        };
+        self.append(to, bytes);
+        let modified = self.state.lock().names[Path::new(path)].0.lock().0.modified;
+        self.state.lock().names[Path::new(to)].0.lock().0.modified = modified;
+        self.remove(path);
+    }
+
+    /// Returns a function that appends to the file, even after it has lost its name.
+    pub(super) fn writer(&self, path: &str) -> impl Fn(&str) + use<> {
+        let file = Arc::clone(&self.state.lock().names[Path::new(path)]);
+        let clock = Arc::clone(&self.clock);
+        move |text| {
+            let (stat, content) = &mut *file.0.lock();
+            content.extend(text.as_bytes());
+            stat.size = content.len() as u64;
+            stat.modified = clock.now().nanos();
+        }
+    }
+
     /// Size of the deleted files that are open.
     pub(super) fn pinned_bytes(&self) -> u64 {
         let stats: Vec<Stat> =
@@ -132,6 +174,7 @@ impl SimDisk {
             state.inodes.resize(count, Weak::new());
             state.inodes[index] = Arc::downgrade(&file);
             file.0.lock().0.identity = Identity { device: 1, inode: index as u64 + 1 };
+            file.0.lock().0.created = self.clock.now().nanos();
             state.names.insert(path.into(), file);
             state.watcher.iter().for_each(|watcher| watcher.notify_event());
         }
@@ -162,7 +205,7 @@ impl Disk for SimDisk {
         Ok(self.state.lock().names.get(path).map(|file| file.0.lock().0))
     }
 
-    fn open(&self, path: &Path) -> io::Result<Box<dyn Handle>> {
+    fn open(&self, path: &Path, _earlier: &[Link]) -> io::Result<Box<dyn Handle>> {
         self.interruption.count_call();
         let state = self.state.lock();
         if let Some(error) = state.errors.get(path) {
@@ -172,8 +215,12 @@ impl Disk for SimDisk {
         Ok(Box::new(OpenFile(Arc::clone(file), self.interruption.clone())))
     }
 
-    fn resolve(&self, path: &Path) -> Option<PathBuf> {
-        self.state.lock().names.contains_key(path).then(|| path.to_owned())
+    fn resolve(&self, path: &Path) -> Option<RealPath> {
+        self.state
+            .lock()
+            .names
+            .contains_key(path)
+            .then(|| RealPath { path: path.to_owned(), links: Vec::new() })
     }
 
     fn watch(&self, _directories: BTreeSet<PathBuf>) {}

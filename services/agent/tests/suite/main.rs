@@ -4,6 +4,7 @@
 
 mod acceptance;
 mod events;
+mod links;
 mod messages;
 mod positions;
 mod receivers;

@@ -25,7 +25,7 @@ fn end_of(path: &Path, around: &Surroundings<'_>) -> Option<Mark> {
     let size = around.disk.stat(path).ok()??.size;
     // An even offset keeps the units of UTF-16 whole.
     let start = size.saturating_sub(around.format.max_line_bytes as u64) & !1;
-    let mut content = Content::new(around.disk.open(path).ok()?, None);
+    let mut content = Content::new(around.disk.open(path, &[]).ok()?, None);
     let bytes = content.bytes_at(start, (size - start) as usize).ok()?;
     import_position(around.disk, path, start + around.format.whole_lines(&bytes) as u64)
 }
