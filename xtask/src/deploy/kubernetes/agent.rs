@@ -1,4 +1,4 @@
-//! The agent in a real cluster: pods that live for a second, while the agent is killed again and again.
+//! The agent in a real cluster: pods that live for a second, while the agent is killed again and again, or Larch is down.
 
 use serde_json::json;
 
@@ -52,6 +52,7 @@ pub(super) fn run(namespace: &Namespace, client: &Client, shell: &str) -> Result
     with_agent(namespace, || {
         check_labels(namespace, client)?;
         written = write_during_kills(namespace, shell)?;
+        written.extend(write_during_outage(namespace, shell)?);
         written.sort();
         until(PATIENCE, || expect_each_line_once(&written))
     })?;
@@ -123,6 +124,34 @@ fn write_during_kills(namespace: &Namespace, shell: &str) -> Result<Vec<String>,
         namespace.kubectl(&["delete", "pods", WRITERS, TIMEOUT])?;
     }
     println!("ok: agent: {} pods, {kills} kills", ROUNDS * PODS);
+    Ok(written)
+}
+
+/// A pod writes and is deleted while Larch is down, and then the agent is replaced, as in an upgrade. Returns the lines.
+fn write_during_outage(namespace: &Namespace, shell: &str) -> Result<Vec<String>, Failure> {
+    let node = agent_field(namespace, "spec.nodeName")?;
+    namespace.kubectl(&["scale", "statefulset", "larch-ingester", "--replicas=0"])?;
+    namespace.kubectl(&["wait", "--for=delete", "pod/larch-ingester-0", TIMEOUT])?;
+    let written = start_writer(namespace, "orphan", &node, shell)?;
+    namespace.kubectl(&["wait", "pods", WRITERS, "--for=jsonpath={.status.phase}=Succeeded", TIMEOUT])?;
+    namespace.kubectl(&["delete", "pods", WRITERS, TIMEOUT])?;
+    // The kubelet removes the files some time after the pod.
+    let script = format!("while ls /pods/{}_orphan_*/*/*.log; do sleep 1; done", namespace.name);
+    let container = json!({
+        "name": "main",
+        "image": shell,
+        "command": ["sh", "-c", script],
+        "volumeMounts": [{"name": "pods", "mountPath": "/pods", "readOnly": true}],
+    });
+    let volume = json!({"name": "pods", "hostPath": {"path": "/var/log/pods"}});
+    let spec = json!({"spec": {"nodeName": node, "containers": [container], "volumes": [volume]}});
+    let image = format!("--image={shell}");
+    namespace.kubectl(&["run", "witness", &image, &format!("--overrides={spec}"), "--restart=Never"])?;
+    namespace.kubectl(&["wait", "pod/witness", "--for=jsonpath={.status.phase}=Succeeded", TIMEOUT])?;
+    namespace.kubectl(&["delete", "pod", "witness", &agent_field(namespace, "metadata.name")?, TIMEOUT])?;
+    namespace.kubectl(&["scale", "statefulset", "larch-ingester", "--replicas=1"])?;
+    namespace.await_rollout()?;
+    println!("ok: agent: replaced during an outage, after a pod's files were deleted");
     Ok(written)
 }
 
