@@ -1,14 +1,14 @@
 //! Runs programs that a machine may lack.
 
 use std::io::ErrorKind;
-use std::process::{Command, Stdio};
+use std::process::Command;
 
 use crate::failure::Failure;
 
 /// Returns the standard output of a command, or nothing if its program is not installed.
 pub(super) fn output(command: &mut Command) -> Result<Option<String>, Failure> {
     let name = command.get_program().to_string_lossy().into_owned();
-    let output = match command.stdin(Stdio::null()).output() {
+    let output = match command.output() {
         Ok(output) => output,
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
         Err(error) => return Err(Failure::because(format!("start {name}"), error)),
