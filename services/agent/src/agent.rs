@@ -12,11 +12,11 @@ use tokio::sync::{mpsc, watch};
 use tracing::warn;
 
 use crate::collect::{self, Collector, Control, Inspector, JobSetup, Phase, Setup};
-use crate::files::Disk;
+use crate::files::{Disk, SavedFiles};
 use crate::intake::{Board, Job, Request};
 use crate::ledger::{Book, Ledger};
 use crate::metrics::Metrics;
-use crate::send::{Forwarder, Outbox, Sender, Transport};
+use crate::send::{Outbox, Sender, Transport};
 use crate::settings::{JobSettings, Settings};
 use crate::{sources, static_targets};
 
@@ -46,10 +46,11 @@ pub(crate) struct Outside {
     pub(crate) disk: Arc<dyn Disk>,
     /// `None` keeps no state.
     pub(crate) ledger: Option<Arc<dyn Dir>>,
+    /// Has the unsent rest of deleted files. The lock of the ledger covers it.
+    pub(crate) saved: Option<Arc<dyn Dir>>,
     pub(crate) keeps_positions: bool,
     /// One for each client.
     pub(crate) transports: Vec<Arc<dyn Transport>>,
-    pub(crate) forwarder: Forwarder,
     pub(crate) inspector: Option<Inspector>,
 }
 
@@ -144,13 +145,18 @@ impl Agent {
         };
         let (directory, name, scope) =
             (outside.ledger.clone(), settings.ledger_directory(), self.core.clone());
+        let saved = outside.saved.clone();
         let open = move || {
             let opened = directory.map(|directory| Ledger::open(directory, &setup.env, &scope)).transpose();
             let opened =
                 opened.map_err(|error| format!("cannot open the ledger {}: {error}", name.display()))?;
             let (ledger, book) =
                 opened.map_or((None, Book::default()), |(ledger, book)| (Some(ledger), book));
-            Ok::<_, String>((ledger, Box::new(Collector::new(setup, book)?)))
+            let saved =
+                saved.map(|directory| SavedFiles::open(directory, setup.max_pinned_bytes)).transpose();
+            let saved = saved
+                .map_err(|error| format!("cannot open the saved files in {}: {error}", name.display()))?;
+            Ok::<_, String>((ledger, Box::new(Collector::new(setup, book, saved)?)))
         };
         let (ledger, collector) = env.compute(open).await.map_err(|error| error.to_string())??;
         let (scope, control) = (self.core.clone(), Arc::clone(&self.control));
@@ -181,7 +187,7 @@ impl Agent {
             requests: self.requests.clone(),
         };
         static_targets::start(&own.static_configs, &own.file_sd_configs, &job, &outside.disk).await;
-        Box::pin(sources::start(&settings.sources, &job, &outside.forwarder)).await?;
+        Box::pin(sources::start(&settings.sources, &job)).await?;
         self.jobs.push(job);
         Ok(())
     }
@@ -197,6 +203,8 @@ fn job_setup(job: &JobSettings, settings: &Settings, counters: &Arc<Counters>) -
         pipelines: pipelines.collect::<Result<_, _>>().map_err(|problem| problem.to_string())?,
         format: job.format(&settings.limits_config),
         names_services: job.own.detect_service_name,
+        tails_from_end: job.own.tail_from_end,
+        reads_all_rotated: job.sources.has_container_files(),
     })
 }
 

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use crate::files::Pattern;
 use crate::send::{ClientSettings, PUSH_PATH};
 use crate::settings::{self, JobSettings, Settings};
-use crate::sources::{docker_recipe, journal_recipe, kubernetes_recipe};
+use crate::sources::{docker_recipe, events_recipe, journal_recipe, kubernetes_recipe};
 use crate::static_targets::is_label_name;
 
 const SWITCHES: &[&str] = &[
@@ -20,6 +20,8 @@ const SWITCHES: &[&str] = &[
     "help",
     "journal",
     "kubernetes",
+    "kubernetes-events",
+    "lean-labels",
     "once",
     "print-config-stderr",
     "server.disable",
@@ -36,6 +38,7 @@ const WITH_VALUE: &[&str] = &[
     "listen",
     "log.level",
     "positions.file",
+    "rotated-dir",
     "server.http-listen-address",
     "server.http-listen-port",
     "state-dir",
@@ -148,11 +151,22 @@ impl Flags {
     }
 
     fn add_jobs(&self, settings: &mut Settings) -> Result<(), String> {
+        if self.is_set("lean-labels") && !self.is_set("kubernetes") {
+            return Err("--lean-labels has no effect without --kubernetes: remove it".to_owned());
+        }
+        if self.words.is_empty() && self.value("rotated-dir").is_some() {
+            return Err(
+                "--rotated-dir only applies to paths on the command line: set rotated_directories in the job"
+                    .to_owned(),
+            );
+        }
         let docker = self.variable("DOCKER_HOST").unwrap_or("unix:///var/run/docker.sock");
         let jobs = [
             (!self.words.is_empty()).then(|| ("the paths", self.files_recipe())),
             self.is_set("docker").then(|| ("--docker", docker_recipe(docker))),
-            self.is_set("kubernetes").then(|| ("--kubernetes", kubernetes_recipe())),
+            self.is_set("kubernetes")
+                .then(|| ("--kubernetes", kubernetes_recipe(self.is_set("lean-labels")))),
+            self.is_set("kubernetes-events").then(|| ("--kubernetes-events", events_recipe())),
             self.is_set("journal").then(|| ("--journal", journal_recipe())),
         ];
         for (flag, text) in jobs.into_iter().flatten() {
@@ -178,8 +192,11 @@ impl Flags {
             };
             json!({"labels": {"job": "files", "host": self.hostname, "__path__": pattern}})
         };
+        let rotated =
+            self.given.iter().filter(|(name, _)| name == "rotated-dir").map(|(_, value)| value.as_str());
         let job = json!({
             "job_name": "files",
+            "rotated_directories": rotated.collect::<Value>(),
             "static_configs": self.words.iter().map(target).collect::<Value>(),
             "detect_framing": true,
             "join_stack_traces": true,
@@ -331,6 +348,8 @@ mod tests {
             ("a.log --label a-b=1", "invalid label"),
             ("a.log --url ftp://a", "invalid server: url"),
             ("a.log --listen a", "invalid port"),
+            ("--docker --lean-labels", "--lean-labels has no effect"),
+            ("--journal --rotated-dir old", "--rotated-dir only applies"),
             ("--docker=host", "--docker is a switch"),
         ];
         for (line, start) in cases {

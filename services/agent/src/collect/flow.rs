@@ -91,9 +91,9 @@ impl Flow {
         }
     }
 
-    /// The steps that a crash would repeat.
-    pub(super) fn steps(&self) -> impl Iterator<Item = &Step> {
-        self.steps.iter()
+    /// The offset of the first block of a file that a crash would repeat.
+    pub(super) fn first_pending(&self, file: u64) -> Option<u64> {
+        self.steps.iter().filter_map(Step::block).find(|block| block.file == file).map(|block| block.offset)
     }
 
     pub(super) fn pending_bytes(&self) -> u64 {
@@ -268,7 +268,7 @@ impl Stages<'_> {
                 timestamp: line
                     .timestamp
                     .map_or(now.plus(Span::from_nanos(index as i64)), Timestamp::from_nanos),
-                has_own_timestamp: line.timestamp.is_some(),
+                has_own_timestamp: line.timestamp.is_some() && !spool.may_repeat,
                 metadata: &metadata,
                 position: (number << 24).wrapping_add(index as u64),
                 now,

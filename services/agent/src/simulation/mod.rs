@@ -1,8 +1,11 @@
 //! The whole agent in the simulator, with faults. Each scenario runs once undisturbed, and then with random kills.
 
+mod archives;
 mod containers;
+mod deletions;
 mod delivery;
 mod disk;
+mod neighbours;
 mod rotations;
 mod server;
 mod twins;
@@ -14,14 +17,13 @@ use std::time::Duration;
 use larch_config::Environment;
 use larch_runtime::{Pause, Scope};
 use larch_telemetry::{Format, Registry};
-use larch_testkit::sim::{self, World};
+use larch_testkit::sim::{self, SimDir, World};
 
 use self::disk::SimDisk;
 use self::server::SimServer;
 use crate::agent::{Agent, Outside, Shared};
 use crate::collect::Control;
 use crate::intake::{Board, Discovered, Discovery};
-use crate::send::Forwarder;
 use crate::settings::{self, Settings};
 
 /// Runs of each scenario with kills. `LARCH_AGENT_SEEDS` raises it.
@@ -40,6 +42,8 @@ scrape_configs:
 struct Scene {
     world: World,
     disk: Arc<SimDisk>,
+    /// The saved rests. They outlive a kill, but not a power cut.
+    saved: SimDir,
     /// One for each client.
     servers: Vec<Arc<SimServer>>,
     server: Arc<SimServer>,
@@ -84,6 +88,7 @@ impl Scene {
             settings.clients.iter().map(|_| Arc::new(SimServer::new(world.env.clone()))).collect();
         Self {
             disk: Arc::new(SimDisk::new(Arc::clone(&world.env.clock))),
+            saved: SimDir::new(0),
             server: Arc::clone(&servers[0]),
             servers,
             world,
@@ -112,9 +117,9 @@ impl Scene {
             control,
             disk: Arc::clone(&self.disk) as _,
             ledger: Some(Arc::new(self.world.wal_dir.clone())),
+            saved: Some(Arc::new(self.saved.clone())),
             keeps_positions: false,
             transports: self.servers.iter().map(|server| Arc::clone(server) as _).collect(),
-            forwarder: Forwarder::default(),
             inspector: None,
         };
         let agent = Agent::start(&self.settings, &shared, outside).await.unwrap();
@@ -130,6 +135,11 @@ impl Scene {
         self.world.wal_dir.power_cut();
         // Its tasks never run again. The stop aborts them after its deadlines, which closes their files.
         Scope::default().spawn("dead", agent.stop());
+    }
+
+    /// Ends the agent as SIGTERM does.
+    async fn stop(&mut self) {
+        self.running.take().unwrap().0.stop().await;
     }
 
     async fn restart(&mut self) {

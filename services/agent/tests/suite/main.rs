@@ -3,8 +3,10 @@
 #![expect(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 mod acceptance;
+mod events;
+mod links;
 mod messages;
-mod otlp;
 mod positions;
+mod receivers;
 mod recipes;
 mod surroundings;

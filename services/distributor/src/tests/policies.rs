@@ -6,6 +6,7 @@ use axum::Extension;
 use axum::body::Body;
 use http::Request;
 use larch_api::{Authority, Denial, SharedAuthority};
+use larch_decode::wire::{pair, request_of, text};
 use larch_logql::parse_any_selector;
 use larch_proto::{AccessPolicy, Selector};
 use larch_types::{ErrorKind, TenantId};
@@ -18,7 +19,6 @@ use tower::ServiceExt;
 use super::grpc::{call, message, stream};
 use super::harness::{JSON, OTLP, PROTOBUF, TestDistributor, TestOptions, V1, with_distributor};
 use super::snappy_block;
-use crate::decode::otlp::wire::{pair, request_of, text};
 
 const REFUSAL: &str = "is outside the selectors that the credential may write";
 
@@ -100,6 +100,7 @@ fn the_final_labels_count() {
         ] {
             let answer = distributor.push_json(&body(&distributor, &[labels, json!({"stage": "dev"})])).await;
             assert_eq!((answer.status, answer.text.matches(REFUSAL).count()), (403, 1), "{answer:?}");
+            assert!(answer.text.trim_end().ends_with("; refused lines: 1"), "{answer:?}");
         }
         assert_eq!(stored_labels(&distributor), [r#"{env="dev", service_name="unknown_service"}"#; 4]);
     });

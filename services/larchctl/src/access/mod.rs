@@ -1,5 +1,6 @@
 //! Commands for access control: the access file, keys, and `whoami`.
 
+mod agent_key;
 mod file;
 mod keys;
 mod whoami;
@@ -9,6 +10,7 @@ use std::io;
 use std::os::fd::AsFd;
 use std::os::unix::fs::PermissionsExt;
 
+pub(crate) use agent_key::AgentKeyArgs;
 pub(crate) use file::AccessCommand;
 pub(crate) use keys::KeyCommand;
 use larch_client::Grant;
