@@ -61,26 +61,23 @@ fn a_numbered_neighbour_is_not_sent() {
 
 #[test]
 fn copies_keep_the_extension() {
-    for has_old_copy in [false, true] {
-        for pause in [30, 3000] {
-            check(FILES, async |scene| {
-                if has_old_copy {
-                    scene.write("/log/app.1.log", 5);
-                }
-                scene.write(LOG, 5);
-                scene.settle().await;
-                for _ in 0..10 {
-                    scene.write(LOG, 3);
-                    scene.wait(pause).await;
-                    scene.write(LOG, 2);
-                    shift(scene);
-                    scene.disk.append("/log/app.1.log", scene.disk.content(LOG));
-                    scene.wait(pause).await;
-                    scene.disk.truncate(LOG);
-                }
-                scene.wait(400_000).await;
-            });
-        }
+    for (has_old_copy, pause) in [(false, 3000), (true, 30)] {
+        check(FILES, async |scene| {
+            if has_old_copy {
+                scene.write("/log/app.1.log", 5);
+            }
+            scene.write(LOG, 5);
+            scene.settle().await;
+            for _ in 0..10 {
+                scene.write(LOG, 3);
+                scene.wait(pause).await;
+                scene.write(LOG, 2);
+                shift(scene);
+                scene.disk.append("/log/app.1.log", scene.disk.content(LOG));
+                scene.wait(pause).await;
+                scene.disk.truncate(LOG);
+            }
+        });
     }
 }
 

@@ -41,6 +41,7 @@ struct Port {
 #[serde(default, rename_all = "PascalCase")]
 struct HostConfig {
     network_mode: String,
+    auto_remove: bool,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -75,6 +76,7 @@ pub(super) struct Network {
 pub(super) struct Inspection {
     pub(super) state: Run,
     pub(super) config: Config,
+    host_config: Option<HostConfig>,
 }
 
 /// The present or last run of a container.
@@ -90,6 +92,12 @@ pub(super) struct Run {
 #[serde(default, rename_all = "PascalCase")]
 pub(super) struct Config {
     pub(super) tty: bool,
+}
+
+impl Inspection {
+    pub(super) fn is_removed_at_exit(&self) -> bool {
+        self.host_config.as_ref().is_some_and(|config| config.auto_remove)
+    }
 }
 
 impl Run {

@@ -3,8 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use http_body_util::BodyExt;
-use hyper::body::Incoming;
+use hyper::body::{Frame, Incoming};
 use larch_pipeline::Stream;
 use larch_telemetry::Spec;
 use larch_types::Timestamp;
@@ -66,6 +67,8 @@ pub(super) struct Follower {
 
 /// A response with the lines of a container.
 pub(super) struct OpenLog {
+    /// The bytes that were taken from the body.
+    pub(super) first: Bytes,
     pub(super) body: Incoming,
     pub(super) has_terminal: bool,
 }
@@ -103,7 +106,8 @@ impl Follower {
                 pause = MIN_PAUSE;
             }
             match outcome {
-                Ok(true) => is_read = true,
+                // Docker may end the response for a very short run before its first line.
+                Ok(true) => is_read = assembler.cursor() != Cursor::parse(""),
                 Ok(false) => break,
                 Err(ReadError::Api(ApiError::NotFound | ApiError::Removed)) => {
                     if !is_read {
@@ -136,7 +140,7 @@ impl Follower {
         started_at: &mut Option<String>,
         assembler: &mut Assembler,
     ) -> Result<bool, ReadError> {
-        let Inspection { state: run, config } =
+        let Inspection { state: run, config, .. } =
             self.api.get(&format!("/containers/{}/json", self.id)).await?;
         if !has_cursor && run.has_ended_before(self.first_start) {
             return Ok(false);
@@ -149,7 +153,8 @@ impl Follower {
         let body = timeout(MAX_SILENCE, self.api.open(&path)).await.or(Err(ReadError::Silent))??;
         // Only now is it certain that an unfinished line comes again.
         *assembler = Assembler::new(assembler.cursor());
-        self.read_log(OpenLog { body, has_terminal: config.tty }, run.running, assembler).await
+        self.read_log(OpenLog { first: Bytes::new(), body, has_terminal: config.tty }, run.running, assembler)
+            .await
     }
 
     /// Stores the lines of a response, and returns `is_running`.
@@ -162,8 +167,7 @@ impl Follower {
         report(&self.target, None);
         self.target.update(|state| _ = state.details.insert("running", is_running.to_string()));
         let mut lines = Vec::new();
-        let outcome =
-            self.read_response(log.body, Splitter::new(log.has_terminal), assembler, &mut lines).await;
+        let outcome = self.read_response(log, assembler, &mut lines).await;
         self.store(lines, assembler).await?;
         outcome.map(|()| is_running)
     }
@@ -171,14 +175,16 @@ impl Follower {
     /// Leaves the lines that it has not stored in `lines`.
     async fn read_response(
         &self,
-        mut body: Incoming,
-        mut splitter: Splitter,
+        OpenLog { first, mut body, has_terminal }: OpenLog,
         assembler: &mut Assembler,
         lines: &mut Vec<Line>,
     ) -> Result<(), ReadError> {
         let (mut pieces, mut bytes, mut deadline) = (Vec::new(), 0, None);
+        let mut splitter = Splitter::new(has_terminal);
+        let mut first = Some(first).filter(|first| !first.is_empty());
         loop {
             let frame = match deadline {
+                _ if first.is_some() => Some(first.take().map(|first| Ok(Frame::data(first)))),
                 Some(deadline) if bytes < BATCH_BYTES => timeout_at(deadline, body.frame()).await.ok(),
                 Some(_) => None,
                 None => Some(timeout(MAX_SILENCE, body.frame()).await.or(Err(ReadError::Silent))?),

@@ -129,7 +129,8 @@ struct Host {
     events: Vec<(&'static str, &'static str)>,
     /// Lists of all containers wait, as they do in a busy daemon.
     is_busy: bool,
-    inspections: usize,
+    /// Numbers of inspections and lists of one container, and of requests for logs.
+    descriptions: usize,
     followers: usize,
 }
 
@@ -140,10 +141,12 @@ async fn list(
     Query(query): Query<BTreeMap<String, String>>,
     headers: HeaderMap,
 ) -> String {
-    if !query["filters"].contains("\"id\"") {
+    let is_of_one = query["filters"].contains("\"id\"");
+    if !is_of_one {
         drop(daemon.subscribe().wait_for(|host| !host.is_busy).await);
     }
     daemon.send_if_modified(|host| {
+        host.descriptions += usize::from(is_of_one);
         host.asked = format!("{} {:?}", query["filters"], headers.get("authorization"));
         false
     });
@@ -161,12 +164,13 @@ async fn list(
 async fn inspect(State(daemon): State<Daemon>, Path(id): Path<String>) -> Result<String, StatusCode> {
     let container = daemon.borrow().containers.get(&id).cloned().ok_or(StatusCode::NOT_FOUND)?;
     daemon.send_if_modified(|host| {
-        host.inspections += 1;
+        host.descriptions += 1;
         false
     });
     let finished = if container.is_history { "2001-01-01T00:00:00Z" } else { "2200-01-01T00:00:00Z" };
     let state = json!({"Running": container.is_running, "StartedAt": container.runs.to_string(), "FinishedAt": finished});
-    Ok(json!({"State": state, "Config": {"Tty": false}}).to_string())
+    Ok(json!({"State": state, "Config": {"Tty": false}, "HostConfig": {"AutoRemove": container.is_brief}})
+        .to_string())
 }
 
 async fn logs(
@@ -183,8 +187,9 @@ async fn logs(
         host.followers += 1;
         false
     });
-    // Like Docker, it keeps the log open when the container is removed.
+    // Like Docker, it answers after the start, and keeps the log open when the container is removed.
     if container.is_brief {
+        drop(daemon.subscribe().wait_for(|host| !host.containers.contains_key(&id)).await);
         return Ok(response(&container.log, since, false).concat().into());
     }
     let next = move |(mut changes, id, sent): (watch::Receiver<Host>, String, usize)| async move {
@@ -345,10 +350,12 @@ async fn a_container_that_is_removed_before_the_next_list_is_read_or_reported() 
             host.containers.insert(name.to_owned(), container);
             host.events.push(("create", name));
         });
-        harness.poll(|_| (daemon.borrow().inspections > index).then_some(())).await;
-        daemon.send_modify(|host| host.events.push(("start", name)));
-        harness.poll(|_| (daemon.borrow().followers > index).then_some(())).await;
-        daemon.send_modify(|host| host.containers.clear());
+        let is_asked = |host: &Host| host.descriptions >= 2 * (index + 1) && host.followers > index;
+        harness.poll(|_| is_asked(&daemon.borrow()).then_some(())).await;
+        daemon.send_modify(|host| {
+            host.containers.clear();
+            host.events.extend([("start", name), ("destroy", name)]);
+        });
     }
     daemon.send_modify(|host| {
         host.events.extend([("create", "missed"), ("start", "missed"), ("destroy", "missed")]);
