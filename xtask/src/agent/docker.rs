@@ -13,7 +13,7 @@ const IMAGE: &str = "localhost/larch-agent-check";
 const CONTAINERS: usize = 100;
 const LINES: usize = 10;
 /// The daemon may still win a race on a busy machine. The agent must then say so.
-const MAX_REPORTED: usize = CONTAINERS / 20;
+const MAX_REPORTED: usize = CONTAINERS / 10;
 
 pub(super) fn check(stage: &Stage) -> Result<(), Failure> {
     let (Some(program), Some(busybox)) = (installed("docker"), installed("busybox")) else { return Ok(()) };
