@@ -61,6 +61,9 @@ pub(super) fn check(stage: &Stage) -> Result<(), Failure> {
         } else if agent.is_none() {
             agent = Some(stage.start_agent(&jobs, &[])?);
             expect(stage, &logs)?;
+        } else if rotation + 1 == ROTATIONS {
+            // Late lines in a deleted file only arrive if the agent has opened it before.
+            expect(stage, &logs)?;
         }
         let mut command = Command::new(&program);
         output(command.args(["--force", "--state=state", "logrotate.conf"]).current_dir(&stage.folder))?;
