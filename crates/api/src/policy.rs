@@ -135,7 +135,8 @@ pub fn hide_alert_history(matchers: &mut Vec<Matcher>) {
     let (label, history) = ALERT_HISTORY;
     let decides_history = |matcher: &Matcher| match matcher.op {
         MatchOp::Equal => true,
-        MatchOp::Regex => matcher.value.split('|').any(|value| value == history),
+        // Grafana puts a list into parentheses.
+        MatchOp::Regex => matcher.value.split(['|', '(', ':', ')']).any(|value| value == history),
         MatchOp::NotEqual | MatchOp::NotRegex => false,
     };
     if !matchers.iter().any(|matcher| matcher.name == label && decides_history(matcher)) {

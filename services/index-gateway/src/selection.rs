@@ -105,7 +105,7 @@ impl VisibleSelection {
         self.expiry.is_some()
     }
 
-    /// The selected streams of a segment. If there are suspects, patterns have not run yet, so these are too many.
+    /// The selected streams of a segment. With suspects, it returns the streams that the other matchers select, and runs no pattern.
     pub(crate) async fn candidates(
         &self,
         entry: &SegmentEntry,

@@ -197,3 +197,21 @@ fn abandoned_queries_with_a_slow_selector() {
         abandon(larch, RANGE, &query, scale.pick(4, 40));
     });
 }
+
+#[test]
+fn a_broken_request_fails_only_queries_of_its_streams() {
+    withstand_with("broken", "compactor: {retention_enabled: true}", None, |larch, _| {
+        push_lines(larch, "large", "api", 5);
+        push_lines(larch, "large", "batch", 1);
+        let broken =
+            r#"{app="batch"} | logfmt | line_format `{{ repeat (add 9999999 (int .n)) "x" }}` |= "xx""#;
+        assert_eq!(delete(larch, "large", broken).status, 204);
+        let ask = |query: &str| larch.request("GET", &with_query(RANGE, [("query", query)]), &LARGE, "");
+        for _ in ["fresh", "stored"] {
+            assert_eq!(ask(r#"{app=~"bat.*"}"#).status, 400);
+            let others = ask(r#"{app=~"ap.*"}"#);
+            assert!(others.status == 200 && others.body.contains("n=4"), "{others:?}");
+            flush(larch, "large");
+        }
+    });
+}

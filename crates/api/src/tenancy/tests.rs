@@ -139,6 +139,7 @@ fn streams_about_other_streams_must_be_named() {
         (r#"{service_name!="shop", __pattern__!="cart", env=""}"#, ""),
         (r#"{service_name="alert-history"}"#, "history"),
         (r#"{service_name=~"shop|alert-history"}"#, "history"),
+        (r#"{service_name=~"(shop|alert-history)"}"#, "history"),
         (r#"{__pattern__=~".+"}"#, "pattern"),
         (r#"{__aggregated_metric__="shop"}"#, "metric"),
     ] {

@@ -4,8 +4,8 @@
 //! code, so that they agree on which streams match.
 //!
 //! A *pattern* is a matcher that does more than compare whole values, such as `pod=~"api-.*"`. Its duration, or that of the
-//! query, can reveal a value letter by letter. So it must not run on a value that only hidden streams have. This module sees
-//! to that for the policy. Where rows are expired or deleted, callers take [`StreamSelection::candidates`], remove the streams
+//! query, can reveal a value letter by letter. So it must not run on a value that only hidden streams have. This module
+//! applies the policy first. Where rows are expired or deleted, callers take [`StreamSelection::candidates`], remove the streams
 //! without a visible row, and pass the others to [`StreamSelection::streams_among`].
 
 use larch_logql::{LabelMatcher, QueryBudget, RegexError, needs_automaton};
@@ -165,8 +165,8 @@ impl StreamSelection {
         may_match(if skips { Patterns::Skip } else { Patterns::Run })
     }
 
-    /// The selected streams of an index without expired or deleted rows. Here and below, the result is incomplete if the
-    /// budget is stopped.
+    /// The selected streams. With patterns, the index must have no expired or deleted rows. Here and below, the result is
+    /// incomplete if the budget is stopped.
     pub fn streams<I: StreamIndex>(&self, index: &I, budget: &QueryBudget) -> Result<OrdinalSet, I::Error> {
         if self.has_patterns && self.policy.is_some() {
             return self.streams_among(index, OrdinalSet::all(index.streams()), budget);

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use larch_proto::SegmentEntry;
 use larch_rpc::CallError;
+use larch_types::ErrorKind;
 
 use super::hidden_streams::HiddenStreams;
 use crate::reader::{OpenSegment, SegmentReader};
@@ -19,8 +20,11 @@ pub(super) async fn open_segment<'e>(
     others.invert();
     open.streams.keep(&others);
     let source = OpenSegment { entry, segment: Arc::clone(&open.segment), streams: suspects.streams };
-    let visible = HiddenStreams { reader, source: &source, hidden: &suspects.hidden }.find_visible().await?;
-    open.streams.add(&visible.streams);
+    match (HiddenStreams { reader, source: &source, hidden: &suspects.hidden }).find_visible().await {
+        // A broken delete request must fail only the queries that select its streams.
+        Err(error) if error.kind() == ErrorKind::Invalid => open.streams.add(&source.streams),
+        visible => open.streams.add(&visible?.streams),
+    }
     let streams = reader.selection.streams_among(entry, &open.segment, open.streams).await?;
     Ok(OpenSegment { entry, segment: open.segment, streams })
 }

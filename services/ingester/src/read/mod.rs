@@ -24,7 +24,7 @@ use larch_proto::{
 use larch_rpc::{CallError, StreamResponse, TenantContext};
 use larch_runtime::FairQueue;
 use larch_segment::{ChunkInfo, Columns, Decoder, OrdinalSet};
-use larch_types::{DeleteRequestId, TenantId, Timestamp};
+use larch_types::{DeleteRequestId, ErrorKind, TenantId, Timestamp};
 
 use crate::backup::BackupLog;
 use crate::selection::VisibleSelection;
@@ -226,7 +226,11 @@ impl SelectedSource {
         let found =
             selection.run_if(selection.is_costly(), move |all, budget| all.candidates(&index, budget));
         let candidates = Self { streams: found.await?, source };
-        let visible = candidates.streams_with_rows(selection).await?;
+        let visible = match candidates.streams_with_rows(selection).await {
+            // A broken delete request must fail only the queries that select its streams.
+            Err(error) if error.kind() == ErrorKind::Invalid => candidates.streams.clone(),
+            visible => visible?,
+        };
         let index = candidates.source.clone();
         let found = selection
             .run_if(selection.is_costly(), move |all, budget| all.streams_among(&index, visible, budget));
