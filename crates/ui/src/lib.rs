@@ -38,6 +38,9 @@ const HEADERS: [(HeaderName, &str); 5] = [
     (VARY, "Accept-Encoding"),
 ];
 
+/// Browsers name a few encodings and one tag. With HTTP/2, 300 bytes can decode to a million entries.
+const MAX_ENTRIES: usize = 16;
+
 /// The content of each file of [`ASSETS`], once a client has asked for it without gzip. All responses share it.
 type Decompressed = [OnceLock<Result<Bytes, String>>; ASSETS.len()];
 
@@ -113,10 +116,10 @@ fn accepts_gzip(request: &HeaderMap) -> bool {
     })
 }
 
-/// The parts of a header between its commas.
+/// The first parts of a header between its commas.
 fn entries(request: &HeaderMap, name: HeaderName) -> impl Iterator<Item = &str> {
-    let values = request.get_all(name).into_iter().filter_map(|value| value.to_str().ok());
-    values.flat_map(|value| value.split(',')).map(str::trim)
+    let values = request.get_all(name).into_iter().take(MAX_ENTRIES).filter_map(|value| value.to_str().ok());
+    values.flat_map(|value| value.split(',')).take(MAX_ENTRIES).map(str::trim)
 }
 
 #[cfg(test)]
@@ -164,5 +167,11 @@ mod tests {
             assert_eq!(response.status(), status, "{known}");
             assert_eq!(response.headers()[CONTENT_SECURITY_POLICY], POLICY);
         }
+    }
+
+    #[test]
+    fn only_the_first_entries_of_a_header_are_read() {
+        let commas = request(ACCEPT_ENCODING, &",".repeat(3900));
+        assert_eq!(entries(&commas, ACCEPT_ENCODING).count(), MAX_ENTRIES);
     }
 }

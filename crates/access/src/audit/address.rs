@@ -7,6 +7,9 @@ use axum::extract::ConnectInfo;
 use http::request::Parts;
 use larch_types::quoted;
 
+/// More proxies than any request passes. With HTTP/2, 300 bytes can decode to 100,000 addresses.
+const MAX_PROXIES: usize = 64;
+
 /// A range of addresses, such as `10.0.0.0/8`. IPv4 addresses are mapped into IPv6.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Network {
@@ -47,7 +50,8 @@ pub(super) fn client_address(head: &Parts, trusted: &[Network]) -> Option<IpAddr
         return Some(address);
     }
     let headers = head.headers.get_all("x-forwarded-for");
-    for entry in headers.iter().rev().flat_map(|header| header.as_bytes().rsplit(|byte| *byte == b',')) {
+    let entries = headers.iter().rev().flat_map(|header| header.as_bytes().rsplit(|byte| *byte == b','));
+    for entry in entries.take(MAX_PROXIES) {
         let entry = std::str::from_utf8(entry).unwrap_or_default().trim();
         // Some load balancers add the port.
         let with_port = || entry.parse::<SocketAddr>().ok().map(|socket| socket.ip());

@@ -24,6 +24,9 @@ pub(super) const LOGIN_SECONDS: i64 = 8 * 3600;
 /// Browsers silently drop a cookie of more than 4096 bytes. The rest is for name and attributes.
 const MAX_VALUE_BYTES: usize = 3950;
 
+/// Browsers keep 180 cookies for a domain. With HTTP/2, 300 bytes can decode to a million empty ones.
+const MAX_COOKIES: usize = 256;
+
 pub(super) struct Cookie {
     name: String,
     is_secure: bool,
@@ -41,9 +44,11 @@ impl Cookie {
 
     pub(super) fn find<'a>(&self, headers: &'a HeaderMap) -> Option<&'a [u8]> {
         // Cookies of other programs on the host need not be ASCII.
-        let mut pairs =
+        let pairs =
             headers.get_all(COOKIE).iter().flat_map(|header| header.as_bytes().split(|byte| *byte == b';'));
-        pairs.find_map(|pair| pair.trim_ascii().strip_prefix(self.name.as_bytes())?.strip_prefix(b"="))
+        pairs
+            .take(MAX_COOKIES)
+            .find_map(|pair| pair.trim_ascii().strip_prefix(self.name.as_bytes())?.strip_prefix(b"="))
     }
 
     /// A value for `Set-Cookie`.
@@ -154,5 +159,14 @@ mod tests {
         let seal = |bytes: usize| cookie.seal(&"x".repeat(bytes), &secrets("a", &[]), &random);
         let longest = (2800..3100).filter_map(seal).map(|header| header.len()).max().unwrap();
         assert!((4000..=4096).contains(&longest), "{longest}");
+    }
+
+    #[test]
+    fn only_the_first_cookies_are_read() {
+        let cookie = Cookie::new("a", 60, false, "issuer");
+        for (others, is_found) in [(180, true), (MAX_COOKIES, false)] {
+            let headers = sent(&format!("{}a=1", "x=y; ".repeat(others)));
+            assert_eq!(cookie.find(&headers).is_some(), is_found);
+        }
     }
 }

@@ -21,6 +21,8 @@ const MIN_BYTES: u64 = 1400;
 const STEP_BYTES: usize = 64 << 10;
 /// Memory of an encoder with its window, tables and buffers.
 const ENCODER_BYTES: u64 = 384 << 10;
+/// Clients name a few encodings. With HTTP/2, 300 bytes can decode to a million.
+const MAX_ENCODINGS: usize = 16;
 
 pub(super) async fn compress(request: Request, next: Next) -> Response {
     let accepts = accepts_gzip(request.headers());
@@ -44,13 +46,13 @@ pub(super) async fn compress(request: Request, next: Next) -> Response {
 
 /// Returns true if the client accepts gzip.
 fn accepts_gzip(headers: &HeaderMap) -> bool {
-    headers.get_all(ACCEPT_ENCODING).iter().filter_map(|value| value.to_str().ok()).any(|value| {
-        value.split(',').any(|coding| {
-            let mut parts = coding.split(';').map(str::trim);
-            let is_gzip = parts.next().is_some_and(|name| name.eq_ignore_ascii_case("gzip"));
-            let weight = parts.find_map(|part| part.strip_prefix("q="));
-            is_gzip && weight.is_none_or(|weight| weight.parse::<f32>().is_ok_and(|weight| weight > 0.0))
-        })
+    let values = headers.get_all(ACCEPT_ENCODING).into_iter().take(MAX_ENCODINGS);
+    let codings = values.filter_map(|value| value.to_str().ok()).flat_map(|value| value.split(','));
+    codings.take(MAX_ENCODINGS).any(|coding| {
+        let mut parts = coding.splitn(3, ';').map(str::trim);
+        let is_gzip = parts.next().is_some_and(|name| name.eq_ignore_ascii_case("gzip"));
+        let weight = parts.find_map(|part| part.strip_prefix("q="));
+        is_gzip && weight.is_none_or(|weight| weight.parse::<f32>().is_ok_and(|weight| weight > 0.0))
     })
 }
 

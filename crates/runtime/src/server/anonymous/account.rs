@@ -205,6 +205,8 @@ impl Balance {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use axum::body::Body;
     use http::{Request, Response};
     use larch_telemetry::Registry;
@@ -249,5 +251,16 @@ mod tests {
         drop(charge);
         mark_authenticated(request.extensions());
         assert_eq!((billed(&account), account.0.balance.lock().authenticated), (0, 0));
+    }
+
+    fn request_with_header(bytes: usize) -> Request<()> {
+        Request::builder().header("x", "x".repeat(bytes)).body(()).unwrap()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_decoded_head_counts_as_work() {
+        let account = open();
+        let _charge = RequestCharge::new(&account, &mut request_with_header(900_000));
+        assert!(account.read(|balance| balance.debt.remaining()) > Duration::from_secs(200));
     }
 }

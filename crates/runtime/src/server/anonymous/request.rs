@@ -54,7 +54,8 @@ impl RequestCharge {
         account.change(|balance| {
             balance.request_bytes += bytes;
             balance.undecided += 1;
-            balance.charge(0, REQUEST_BYTES);
+            // HTTP/2 can repeat a header of 4 KB with one byte, so the received bytes do not tell the work.
+            balance.charge(0, REQUEST_BYTES + head);
         });
         let stage = Arc::new(Mutex::new(Stage::Undecided));
         let progress = Progress { account: account.clone(), bytes, stage };
