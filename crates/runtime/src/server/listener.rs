@@ -10,7 +10,7 @@ use axum::body::Body;
 use axum::extract::ConnectInfo;
 use futures_util::future::{Either, select};
 use http::header::{ALLOW, CONNECTION, HeaderValue};
-use http::{Request, Response, Version};
+use http::{Request, Response, StatusCode, Version};
 use hyper::body::Incoming;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
@@ -22,6 +22,7 @@ use tracing::{debug, warn};
 
 use crate::Scope;
 use crate::server::anonymous::{Budget, MeteredSocket, RequestCharge};
+use crate::server::answers::plain;
 use crate::server::body::keep_with_body;
 use crate::server::connections::{Admission, CLOSE_TIME, Connection, Connections};
 use crate::server::handshake::{AcceptedStream, Handshake, Peer};
@@ -68,6 +69,9 @@ const GRACE: Duration = Duration::from_mins(2);
 
 /// The default of Go's servers. Requests with large cookies and long queries fit.
 const MAX_HEAD_BYTES: u32 = 1 << 20;
+
+/// HTTP/1 allows 100 headers. With HTTP/2, browsers send each of up to 180 cookies as a header of its own.
+const MAX_HEADERS: usize = 256;
 
 /// Longer than a TLS handshake takes over a slow network.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -319,7 +323,9 @@ fn begin_request(
             return Ok(response.map(|body| keep_with_body(body, active)));
         };
         charge.answer(&response);
-        match connection.account().is_overdrawn() {
+        // A websocket needs its own header `Connection`.
+        let has_grown = charge.has_large_head() && response.status() != StatusCode::SWITCHING_PROTOCOLS;
+        match has_grown || connection.account().is_overdrawn() {
             true if version == Version::HTTP_2 => connection.close(),
             true => drop(response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"))),
             false => {}
@@ -329,6 +335,11 @@ fn begin_request(
 }
 
 async fn answer(router: axum::Router, mut request: Request<Body>) -> Response<Body> {
+    if request.headers().len() > MAX_HEADERS {
+        let text =
+            format!("the request has more than {MAX_HEADERS} headers; send fewer headers or cookies\n");
+        return plain(StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE, text);
+    }
     match clean(request.uri()) {
         PathCleanup::AsIs => {}
         PathCleanup::Rewritten(uri) => *request.uri_mut() = uri,

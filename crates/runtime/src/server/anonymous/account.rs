@@ -263,4 +263,15 @@ mod tests {
         let _charge = RequestCharge::new(&account, &mut request_with_header(900_000));
         assert!(account.read(|balance| balance.debt.remaining()) > Duration::from_secs(200));
     }
+
+    #[test]
+    fn a_large_head_stays_charged_until_its_request_ends() {
+        let account = open();
+        let mut request = request_with_header(900_000);
+        let charge = RequestCharge::new(&account, &mut request);
+        mark_authenticated(request.extensions());
+        assert!(billed(&account) > 900_000);
+        drop(charge);
+        assert_eq!(billed(&account), 0);
+    }
 }

@@ -17,6 +17,9 @@ const REQUEST_BYTES: usize = 16 << 10;
 /// Logs, redirects and refusals copy parts of a head.
 const HEAD_COPIES: usize = 2;
 
+/// A larger head stays charged after authentication, because no endpoint bounds it, and a key may be public.
+const LARGE_HEAD_BYTES: usize = 64 << 10;
+
 /// Ends the charge when it is dropped.
 pub(crate) struct RequestCharge(Progress);
 
@@ -25,6 +28,7 @@ pub(crate) struct RequestCharge(Progress);
 struct Progress {
     account: Account,
     bytes: usize,
+    has_large_head: bool,
     stage: Arc<Mutex<Stage>>,
 }
 
@@ -37,7 +41,7 @@ enum Stage {
     Ended,
 }
 
-/// Takes a request out of the budget for anonymous clients. Its endpoint must bound its memory from here on.
+/// Takes a request out of the budget for anonymous clients, unless its head is large. Its endpoint must bound its memory from here on.
 pub fn mark_authenticated(request: &Extensions) {
     if let Some(progress) = request.get::<Progress>() {
         progress.advance(Stage::Authenticated);
@@ -58,9 +62,15 @@ impl RequestCharge {
             balance.charge(0, REQUEST_BYTES + head);
         });
         let stage = Arc::new(Mutex::new(Stage::Undecided));
-        let progress = Progress { account: account.clone(), bytes, stage };
+        let progress =
+            Progress { account: account.clone(), bytes, has_large_head: head > LARGE_HEAD_BYTES, stage };
         request.extensions_mut().insert(progress.clone());
         Self(progress)
+    }
+
+    /// Whether the head has made the buffers of its connection grow. They never shrink.
+    pub(crate) fn has_large_head(&self) -> bool {
+        self.0.has_large_head
     }
 
     /// Charges the response, unless the request was authenticated. It may wait in the buffers of HTTP/2, TLS or the kernel.
@@ -86,13 +96,15 @@ impl Progress {
             return false;
         }
         let last = std::mem::replace(&mut *stage, next);
+        let release = if self.has_large_head { Stage::Ended } else { Stage::Authenticated };
         self.account.change(|balance| {
             if last == Stage::Undecided {
                 balance.undecided -= 1;
             }
             if last == Stage::Authenticated {
                 balance.authenticated -= 1;
-            } else if next != Stage::Answered {
+            }
+            if last < release && next >= release {
                 balance.request_bytes -= self.bytes;
             }
             if next == Stage::Authenticated {
