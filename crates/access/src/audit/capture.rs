@@ -29,19 +29,12 @@ const PARAMETER_OVERHEAD: usize = 8;
 /// Larch reads no credential from a parameter, but clients of other systems send them there.
 const SECRET_NAMES: [&str; 7] = ["token", "password", "secret", "key", "auth", "credential", "signature"];
 
-/// Parameters of SQL have any names, such as `$keyword` or `$author`. Only these endings tell of a secret.
-const SECRET_ENDINGS: [&str; 10] = [
-    "password",
-    "passwd",
-    "secret",
-    "token",
-    "credential",
-    "credentials",
-    "apikey",
-    "accesskey",
-    "secretkey",
-    "privatekey",
-];
+/// Parameters of SQL have any names, such as `$keyword` or `$author`. Only these whole words tell of a secret.
+const SECRET_WORDS: [&str; 5] = ["key", "auth", "authorization", "signature", "passphrase"];
+
+/// So do words with these endings, as in `$dbpassword_prod`.
+const SECRET_ENDINGS: [&str; 9] =
+    ["password", "passwd", "secret", "token", "credential", "apikey", "accesskey", "secretkey", "privatekey"];
 
 pub(super) struct Capture {
     url: Parameters,
@@ -137,12 +130,32 @@ fn has_form(head: &Parts) -> bool {
 }
 
 fn is_secret(name: &str) -> bool {
-    let name = name.to_ascii_lowercase();
-    if name.starts_with('$') {
-        let letters = name.replace(|character: char| !character.is_ascii_alphabetic(), "");
-        return SECRET_ENDINGS.iter().any(|ending| letters.ends_with(ending));
+    let Some(name) = name.strip_prefix('$') else {
+        let name = name.to_ascii_lowercase();
+        return SECRET_NAMES.iter().any(|secret| name.contains(secret));
+    };
+    // Alone, it usually names a field.
+    if name.eq_ignore_ascii_case("key") {
+        return false;
     }
-    SECRET_NAMES.iter().any(|secret| name.contains(secret))
+    spaced_words(name).split(' ').any(|word| {
+        let word = word.strip_suffix('s').unwrap_or(word);
+        SECRET_WORDS.contains(&word) || SECRET_ENDINGS.iter().any(|ending| word.ends_with(ending))
+    })
+}
+
+/// `signingKey_old` becomes `signing key old`.
+fn spaced_words(name: &str) -> String {
+    let mut words = String::new();
+    let mut follows_lowercase = false;
+    for character in name.chars() {
+        if follows_lowercase && character.is_ascii_uppercase() {
+            words.push(' ');
+        }
+        words.push(if character.is_ascii_alphabetic() { character.to_ascii_lowercase() } else { ' ' });
+        follows_lowercase = character.is_ascii_lowercase();
+    }
+    words
 }
 
 impl CapturedBody {
@@ -256,5 +269,17 @@ mod tests {
         }
         let record = describe(&format!("query={}", "%20".repeat(200_000)), 1000);
         assert_eq!((record.query.unwrap().len(), record.truncated), (MAX_QUERY_BYTES, true));
+    }
+
+    #[test]
+    fn any_word_in_a_parameter_of_sql_can_tell_of_a_secret() {
+        let secrets = "$db_password_prod $password_hash $secret_value $authorization $auth $signing_key $token_a \
+                       $signature $signingKeyOld $APIKEY $dbpassword2 $credentials";
+        for name in secrets.split(' ') {
+            assert!(is_secret(name), "{name}");
+        }
+        for name in ["$keyword", "$author", "$key", "$monkey", "$tokenizer", "$secretary_id"] {
+            assert!(!is_secret(name), "{name}");
+        }
     }
 }
