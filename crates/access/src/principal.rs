@@ -66,6 +66,10 @@ impl Principal {
         self.grants.iter().flat_map(|grant| &grant.text.roles).all(|role| *role == AccessRole::Write)
     }
 
+    pub(crate) fn is_admin(&self) -> bool {
+        self.grants.iter().any(|grant| grant.has_role(AccessRole::Admin))
+    }
+
     /// Changes when the key or password is replaced. Unlike the hash of a password, it may be forwarded.
     pub(crate) fn fingerprint(&self) -> String {
         sha256_hex(self.hash.as_deref().unwrap_or_default())

@@ -406,3 +406,25 @@ fn a_long_query_is_recorded_once_and_parameters_of_sql_are_readable() {
     let hash = whole[0]["query_sha256"].as_str().expect("a hash");
     assert_eq!(records.iter().filter(|record| record["query_sha256"] == hash).count(), 40);
 }
+
+#[test]
+fn only_new_long_queries_in_forms_are_refused() {
+    let Guarded { larch, folder } = Guarded::start("", "");
+    let key = shop_key(&larch);
+    let long = |number: usize| format!("{SHOP} |= `{number}{}`", "x".repeat(100_000));
+    // Enough rounds for a minute that ends meanwhile.
+    let refused = (0..30).find(|number| {
+        let answer = post_query(&larch, &key, &long(*number));
+        assert!(answer.status == 200 || answer.body.contains("audit log for long queries"), "{answer:?}");
+        answer.status == 429
+    });
+    let refused = refused.expect("a refusal");
+    check(&post_query(&larch, &key, &long(refused - 1)), 200, "");
+    check(&post_query(&larch, &key, &format!("{SHOP} |= `{}`", "x".repeat(7_000))), 200, "");
+    larch.stop();
+
+    let records = records(folder.path());
+    let record = the_record(&records, json!({"status": 429}));
+    assert_eq!(record["query"].as_str().map(|query| query.len() <= 1024), Some(true));
+    assert!(records.iter().any(|record| record["query"] == long(refused - 1)));
+}

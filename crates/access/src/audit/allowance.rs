@@ -3,7 +3,7 @@
 //! A query that runs is recorded whole, so that padding cannot hide it. Long queries therefore have a small allowance of
 //! their own, and one that a dashboard repeats is written only once a minute.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use larch_api::Denial;
@@ -19,8 +19,6 @@ const MAX_BYTES: usize = 16 << 20;
 const LONG_BYTES: usize = 8 << 10;
 /// For the long queries of a minute.
 const MAX_LONG_BYTES: usize = 1 << 20;
-/// For running requests, whose queries may turn out to be long. The panels of a large dashboard fit.
-const MAX_RESERVED_BYTES: usize = 4 << 20;
 
 /// Spending by the id of a valid credential. Cheap to clone.
 #[derive(Clone, Default)]
@@ -30,16 +28,16 @@ pub(super) struct Allowances(Arc<Mutex<BTreeMap<String, Spending>>>);
 struct Spending {
     bytes: usize,
     long_bytes: usize,
-    reserved_bytes: usize,
-    /// The hashes of this minute's long queries.
-    long_queries: BTreeSet<String>,
+    /// This minute's long queries by their hash, and whether a record has them whole.
+    long_queries: BTreeMap<String, bool>,
 }
 
-/// Room for the query of a running request.
-pub(super) struct Reservation {
+/// Decides whether the query of one request may run.
+#[derive(Clone)]
+pub(super) struct QueryAllowance {
     allowances: Allowances,
-    credential: String,
-    bytes: usize,
+    /// `None` if no query is refused.
+    credential: Option<String>,
 }
 
 impl Allowances {
@@ -52,21 +50,12 @@ impl Allowances {
         Ok(())
     }
 
-    /// `bytes` is the most that the query can take in a record. A short one needs no reservation.
-    pub(super) fn reserve(&self, caller: &Caller, bytes: usize) -> Result<Option<Reservation>, Denial> {
-        let Some(credential) = caller.credential_id.as_ref().filter(|_| bytes > LONG_BYTES) else {
-            return Ok(None);
-        };
-        let mut all = self.0.lock();
-        let spending = all.entry(credential.clone()).or_default();
-        if spending.long_bytes >= MAX_LONG_BYTES || spending.reserved_bytes + bytes > MAX_RESERVED_BYTES {
-            return Err(used_up(" for long queries"));
-        }
-        spending.reserved_bytes += bytes;
-        Ok(Some(Reservation { allowances: self.clone(), credential: credential.clone(), bytes }))
+    pub(super) fn for_query(&self, caller: &Caller, is_admin: bool) -> QueryAllowance {
+        let credential = if is_admin { None } else { caller.credential_id.clone() };
+        QueryAllowance { allowances: self.clone(), credential }
     }
 
-    /// Charges a long query, or shortens it if an earlier record of this minute has it.
+    /// Shortens a long query if an earlier record of this minute has it. Charges it if it was admitted in an earlier minute.
     pub(super) fn charge_query(&self, record: &mut Record) {
         let (Some(credential), Some(query)) = (&record.caller.credential_id, &mut record.query) else {
             return;
@@ -78,11 +67,13 @@ impl Allowances {
         let hash = sha256_hex(query);
         let mut all = self.0.lock();
         let spending = all.entry(credential.clone()).or_default();
-        if spending.long_queries.insert(hash.clone()) {
-            spending.long_bytes += bytes;
-        } else {
-            query.truncate(json_prefix(query, MAX_EXCERPT_BYTES).len());
-            record.truncated = true;
+        match spending.long_queries.insert(hash.clone(), true) {
+            None => spending.long_bytes += bytes,
+            Some(false) => {}
+            Some(true) => {
+                query.truncate(json_prefix(query, MAX_EXCERPT_BYTES).len());
+                record.truncated = true;
+            }
         }
         record.query_sha256 = Some(hash);
     }
@@ -99,16 +90,31 @@ impl Allowances {
             spending.bytes = spending.bytes.saturating_sub(MAX_BYTES);
             spending.long_bytes = spending.long_bytes.saturating_sub(MAX_LONG_BYTES);
             spending.long_queries.clear();
-            spending.bytes + spending.long_bytes + spending.reserved_bytes > 0
+            spending.bytes + spending.long_bytes > 0
         });
     }
 }
 
-impl Drop for Reservation {
-    fn drop(&mut self) {
-        if let Some(spending) = self.allowances.0.lock().get_mut(&self.credential) {
-            spending.reserved_bytes -= self.bytes;
+impl QueryAllowance {
+    /// Charges a long query before it runs, so that concurrent requests cannot exceed the allowance.
+    pub(super) fn admit(&self, query: Option<&str>) -> Result<(), Denial> {
+        let (Some(credential), Some(query)) = (&self.credential, query) else { return Ok(()) };
+        let bytes = json_bytes(query);
+        if bytes <= LONG_BYTES {
+            return Ok(());
         }
+        let hash = sha256_hex(query);
+        let mut all = self.allowances.0.lock();
+        let spending = all.entry(credential.clone()).or_default();
+        if spending.long_queries.contains_key(&hash) {
+            return Ok(());
+        }
+        if spending.long_bytes >= MAX_LONG_BYTES {
+            return Err(used_up(" for long queries"));
+        }
+        spending.long_bytes += bytes;
+        spending.long_queries.insert(hash, false);
+        Ok(())
     }
 }
 
@@ -129,14 +135,17 @@ mod tests {
     }
 
     #[test]
-    fn running_requests_count_before_their_records() {
+    fn only_new_long_queries_are_refused_and_running_ones_count() {
         let allowances = Allowances::default();
-        let reserve = |id| allowances.reserve(&caller(id), MAX_RESERVED_BYTES / 8).ok();
-        let running = Vec::from_iter((0..100).map_while(|_| reserve("ada")));
-        allowances.renew();
-        assert!(running.len() == 8 && reserve("ada").is_none() && reserve("bob").is_some());
-        drop(running);
-        assert!(reserve("ada").is_some());
+        let long = |number: usize| format!("{number}{}", "x".repeat(MAX_LONG_BYTES / 8));
+        let admits = |id: &str, is_admin: bool, query: &str| {
+            allowances.for_query(&caller(id), is_admin).admit(Some(query)).is_ok()
+        };
+        assert_eq!((0..20).filter(|number| admits("ada", false, &long(*number))).count(), 8);
+        assert!(admits("ada", false, &"x".repeat(LONG_BYTES)), "a short query");
+        assert!(admits("ada", false, &long(0)), "a repetition");
+        assert!(admits("ada", true, &long(9)), "an admin");
+        assert!(admits("bob", false, &long(9)), "another credential");
     }
 
     #[test]

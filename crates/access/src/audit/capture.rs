@@ -1,20 +1,21 @@
 //! Copies the parameters of a request, or the beginning of its body, while the handler reads it.
 
+use std::pin::Pin;
 use std::sync::Arc;
+use std::task::{Context, Poll, ready};
 
 use axum::body::Body;
 use bytes::Bytes;
 use http::Method;
-use http::header::{CONTENT_LENGTH, CONTENT_TYPE};
+use http::header::CONTENT_TYPE;
 use http::request::Parts;
-use http_body::Frame;
-use http_body_util::BodyExt;
+use http_body::{Body as HttpBody, Frame, SizeHint};
+use larch_api::Denial;
 use larch_logql::MAX_QUERY_BYTES;
 use parking_lot::Mutex;
 
-use super::record::{
-    Call, MAX_ESCAPE_BYTES, MAX_EXCERPT_BYTES, Record, decode, json_bytes, json_prefix, prefix,
-};
+use super::allowance::QueryAllowance;
+use super::record::{Call, MAX_EXCERPT_BYTES, Record, decode, json_bytes, json_prefix, prefix};
 use crate::routes::Effect;
 
 /// For all parameters but the query. That has room for the longest that can run, so that padding cannot hide it.
@@ -43,9 +44,17 @@ pub(super) struct Capture {
 }
 
 enum CapturedBody {
-    Form(Parameters),
+    /// The verdict on its query is `None` until the form has ended.
+    Form { parameters: Parameters, verdict: Option<Result<(), Denial>> },
     /// One byte more than is recorded tells that there is more.
     Prefix(Vec<u8>),
+}
+
+/// A body that fails instead of ending if the query in its form is refused. So its handler never runs that query.
+struct CopiedBody {
+    body: Body,
+    captured: Arc<Mutex<CapturedBody>>,
+    allowance: QueryAllowance,
 }
 
 /// Parses a form in pieces, with bounded memory.
@@ -60,31 +69,51 @@ struct Parameters {
 }
 
 impl Capture {
-    /// Returns the body for the handler. Nothing is read that the handler does not read.
-    pub(super) fn tee(call: &Call<'_>, head: &Parts, body: Body) -> (Self, Body) {
+    /// Returns the body for the handler. Nothing is read that the handler does not read. Fails if the query in the URL is
+    /// refused.
+    pub(super) fn tee(
+        call: &Call<'_>,
+        head: &Parts,
+        body: Body,
+        allowance: QueryAllowance,
+    ) -> Result<(Self, Body), Denial> {
         let mut url = Parameters::default();
         url.feed(head.uri.query().unwrap_or_default().as_bytes());
+        url.end_parameter();
+        allowance.admit(url.query.as_deref())?;
         let has_document = call.route.contains("/rules") || call.route.ends_with("/keys");
         let captured = if call.effect == Effect::Change && has_document {
             CapturedBody::Prefix(Vec::new())
         } else if has_form(head) {
-            CapturedBody::Form(Parameters::default())
+            CapturedBody::Form { parameters: Parameters::default(), verdict: None }
         } else {
-            return (Self { url, body: None }, body);
+            return Ok((Self { url, body: None }, body));
         };
         let captured = Arc::new(Mutex::new(captured));
-        let shared = Arc::clone(&captured);
-        let copy = move |frame: &Frame<Bytes>| {
-            shared.lock().feed(frame.data_ref().map_or(&[][..], |data| &data[..]))
-        };
-        (Self { url, body: Some(captured) }, Body::new(body.inspect_frame(copy)))
+        let copied = CopiedBody { body, captured: Arc::clone(&captured), allowance };
+        Ok((Self { url, body: Some(captured) }, Body::new(copied)))
+    }
+
+    /// The reason why the body has failed, if the query in its form was refused.
+    pub(super) fn denial(&self) -> Option<Denial> {
+        let captured = self.body.as_ref()?.lock();
+        match &*captured {
+            CapturedBody::Form { verdict: Some(Err(denial)), .. } => Some(denial.clone()),
+            _ => None,
+        }
     }
 
     /// Adds what has been read so far. As for handlers, the query in a form wins over that in the URL.
     pub(super) fn describe(&self, record: &mut Record) {
         if let Some(body) = &self.body {
             match &*body.lock() {
-                CapturedBody::Form(form) => form.clone().describe(record),
+                CapturedBody::Form { parameters, verdict } => {
+                    let mut form = parameters.clone();
+                    if *verdict != Some(Ok(())) {
+                        form.shorten_query();
+                    }
+                    form.describe(record);
+                }
                 CapturedBody::Prefix(bytes) if bytes.is_empty() => {}
                 CapturedBody::Prefix(bytes) => {
                     let text = String::from_utf8_lossy(bytes);
@@ -96,17 +125,6 @@ impl Capture {
         }
         self.url.clone().describe(record);
     }
-}
-
-/// The most that the query of a request can take in its record. The body is not read yet.
-pub(super) fn max_query_bytes(head: &Parts) -> usize {
-    // In a URL, `%01` becomes six bytes, and `"` two.
-    let in_url = 2 * head.uri.query().map_or(0, str::len);
-    if !has_form(head) {
-        return in_url;
-    }
-    let announced = head.headers.get(CONTENT_LENGTH).and_then(|length| length.to_str().ok()?.parse().ok());
-    in_url.max(MAX_ESCAPE_BYTES * announced.unwrap_or(MAX_QUERY_BYTES).min(MAX_QUERY_BYTES))
 }
 
 /// Adds the first parameters in the URL. The body of a denied request is never read.
@@ -161,9 +179,44 @@ fn spaced_words(name: &str) -> String {
 impl CapturedBody {
     fn feed(&mut self, bytes: &[u8]) {
         match self {
-            Self::Form(form) => form.feed(bytes),
+            Self::Form { parameters, .. } => parameters.feed(bytes),
             Self::Prefix(kept) => kept.extend(bytes.iter().take(MAX_BODY_BYTES + 1 - kept.len())),
         }
+    }
+
+    fn end(&mut self, allowance: &QueryAllowance) -> Result<(), Denial> {
+        let Self::Form { parameters, verdict } = self else { return Ok(()) };
+        parameters.end_parameter();
+        verdict.get_or_insert_with(|| allowance.admit(parameters.query.as_deref())).clone()
+    }
+}
+
+impl HttpBody for CopiedBody {
+    type Data = Bytes;
+    type Error = axum::Error;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
+        let frame = ready!(Pin::new(&mut self.body).poll_frame(cx)?);
+        let mut captured = self.captured.lock();
+        if let Some(data) = frame.as_ref().and_then(Frame::data_ref) {
+            captured.feed(data);
+        }
+        // A reader that knows the length may stop at the last frame.
+        if frame.is_none() || self.body.is_end_stream() || self.body.size_hint().upper() == Some(0) {
+            captured.end(&self.allowance).map_err(axum::Error::new)?;
+        }
+        Poll::Ready(frame.map(Ok))
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.body.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.body.size_hint()
     }
 }
 
@@ -204,6 +257,16 @@ impl Parameters {
         self.is_truncated |= kept.len() < value.len();
         self.other_bytes += name_bytes + json_bytes(kept);
         self.others.push((name, kept.to_owned()));
+    }
+
+    /// For a query that has not run, and is therefore not charged.
+    fn shorten_query(&mut self) {
+        self.end_parameter();
+        if let Some(query) = &mut self.query {
+            let kept = json_prefix(query, MAX_EXCERPT_BYTES).len();
+            self.is_truncated |= kept < query.len();
+            query.truncate(kept);
+        }
     }
 
     fn describe(mut self, record: &mut Record) {

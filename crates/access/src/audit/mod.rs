@@ -205,13 +205,13 @@ impl Audit {
         let Some(Running { journal, .. }) = self.running.get() else { return refusal() };
         let rank = rank_of(call, &head);
         let allowed = if rank == Rank::Admin { Ok(()) } else { journal.allowances.check(&caller) };
-        let reserve = |()| journal.allowances.reserve(&caller, capture::max_query_bytes(&head));
-        let reservation = match allowed.and_then(reserve) {
-            Ok(reservation) => reservation,
+        let allowance =
+            journal.allowances.for_query(&caller, call.principal.is_some_and(Principal::is_admin));
+        let (capture, body) = match allowed.and_then(|()| Capture::tee(call, &head, body, allowance)) {
+            Ok(captured) => captured,
             Err(denial) => return self.refuse(call, &head, &denial),
         };
         let mut record = Record::of_request(&caller, &head, self.host.env.clock.now());
-        let (capture, body) = Capture::tee(call, &head, body);
         if rank != Rank::Read {
             record.event = "begin";
             let mut begin = record.clone();
@@ -230,7 +230,7 @@ impl Audit {
                 return refusal();
             }
         }
-        let pending = PendingRecord::new(journal, record, rank, capture, reservation);
+        let pending = PendingRecord::new(journal, record, rank, capture);
         pending.finish(next.run(Request::from_parts(head, body)).await)
     }
 
@@ -247,8 +247,7 @@ impl Audit {
 
     fn refuse(&self, call: &Call<'_>, head: &Parts, denial: &Denial) -> Response {
         self.record_denial(call, head, denial);
-        let status = StatusCode::from_u16(denial.kind.http()).unwrap_or(StatusCode::FORBIDDEN);
-        plain(status, format!("{denial}\n"))
+        answer_denial(denial)
     }
 
     fn write_summaries(&self) {
@@ -260,8 +259,8 @@ impl Audit {
     }
 }
 
-/// Pushes and scrapes are too many for a record each. And the key of a page is public, so no route that it may call gives
-/// its caller a say in the size of the log.
+/// Pushes and scrapes are too many for a record each. All other calls that a write-only key can make are summarised too:
+/// such a key may be public, and must not be able to fill the log.
 fn is_summarised(call: &Call<'_>, head: &Parts) -> bool {
     match requirement(call.route, &head.method).map(|required| required.need) {
         Some(Need::Tenant(AccessRole::Write) | Need::WholeTenant(AccessRole::Write)) => true,
@@ -282,6 +281,11 @@ fn rank_of(call: &Call<'_>, head: &Parts) -> Rank {
             _ => Rank::Change,
         },
     }
+}
+
+fn answer_denial(denial: &Denial) -> Response {
+    let status = StatusCode::from_u16(denial.kind.http()).unwrap_or(StatusCode::FORBIDDEN);
+    plain(status, format!("{denial}\n"))
 }
 
 fn refusal() -> Response {

@@ -12,7 +12,7 @@ use http_body::{Frame, SizeHint};
 use http_body_util::BodyExt;
 use larch_types::ErrorKind;
 
-use super::allowance::Reservation;
+use super::answer_denial;
 use super::capture::Capture;
 use super::journal::{Journal, Rank};
 use super::record::{Caller, Note, Record};
@@ -27,7 +27,6 @@ pub(super) struct PendingRecord {
     record: Record,
     rank: Rank,
     capture: Capture,
-    _reservation: Option<Reservation>,
 }
 
 /// A request that is counted in a summary.
@@ -43,19 +42,15 @@ struct CountedBody {
 }
 
 impl PendingRecord {
-    pub(super) fn new(
-        journal: &Arc<Journal>,
-        mut record: Record,
-        rank: Rank,
-        capture: Capture,
-        reservation: Option<Reservation>,
-    ) -> Self {
+    pub(super) fn new(journal: &Arc<Journal>, mut record: Record, rank: Rank, capture: Capture) -> Self {
         record.caller.status = Some(CANCELLED);
-        Self { journal: Arc::clone(journal), record, rank, capture, _reservation: reservation }
+        Self { journal: Arc::clone(journal), record, rank, capture }
     }
 
     /// A tail is recorded when it opens, because the response that switches to a WebSocket has no body.
     pub(super) fn finish(mut self, response: Response) -> Response {
+        // The handler has only seen a body that failed.
+        let response = self.capture.denial().map_or(response, |denial| answer_denial(&denial));
         self.record.caller.status = Some(status_of(&response));
         self.record.note = response.extensions().get::<Note>().map(|note| note.0.clone());
         self.record.bytes = Some(0);

@@ -18,7 +18,7 @@ const MAX_TEXT_BYTES: usize = 256;
 /// For a query that does not run, or that another record has whole.
 pub(super) const MAX_EXCERPT_BYTES: usize = 1 << 10;
 /// A control character becomes `\u0001`.
-pub(super) const MAX_ESCAPE_BYTES: usize = 6;
+const MAX_ESCAPE_BYTES: usize = 6;
 /// Tenants that a record names. A key for all tenants can query any number at once.
 const MAX_TENANTS: usize = 100;
 
