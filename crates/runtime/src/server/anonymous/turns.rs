@@ -26,6 +26,10 @@ const DEBT_PER_BYTE: Duration = Duration::from_micros(250);
 /// enough for a handshake and a request with a long token.
 const ACCEPT_DEBT: Duration = Duration::from_secs(16);
 
+/// Even so, one turn in this many accepts a connection. Otherwise open connections with little debt could keep all others
+/// out. The remaining turns are enough for the handshake and the first request of each newcomer.
+const ACCEPT_SHARE: u64 = 16;
+
 /// Cheap to clone.
 #[derive(Clone, Default)]
 pub(super) struct Turns(Arc<Mutex<Queue>>);
@@ -34,6 +38,7 @@ pub(super) struct Turns(Arc<Mutex<Queue>>);
 struct Queue {
     running: usize,
     next: u64,
+    ended_turns: u64,
     waiting: BTreeMap<Place, Waker>,
 }
 
@@ -68,7 +73,7 @@ impl Turns {
         Ticket { turns: self.clone(), place }
     }
 
-    /// Resolves when no connection with little debt waits.
+    /// Resolves when no connection with little debt waits, or some of them have had their turn.
     pub(super) async fn let_newcomers_pass(&self) {
         let first = self.0.lock().waiting.first_key_value().map(|(place, _)| place.debt);
         if first.is_none_or(|debt| debt >= ACCEPT_DEBT) {
@@ -80,6 +85,21 @@ impl Turns {
             if ticket.has_turn() { Poll::Ready(()) } else { Poll::Pending }
         })
         .await;
+    }
+}
+
+impl Queue {
+    fn pop_next(&mut self) -> Option<Waker> {
+        self.ended_turns += 1;
+        if self.ended_turns.is_multiple_of(ACCEPT_SHARE) {
+            let listeners =
+                Place { debt: ACCEPT_DEBT, number: 0 }..Place { debt: ACCEPT_DEBT, number: u64::MAX };
+            let first = self.waiting.range(listeners).next().map(|(place, _)| *place);
+            if let Some(place) = first {
+                return self.waiting.remove(&place);
+            }
+        }
+        self.waiting.pop_first().map(|(_, waker)| waker)
     }
 }
 
@@ -95,8 +115,8 @@ impl Drop for Ticket {
         if queue.waiting.remove(&self.place).is_some() {
             return;
         }
-        match queue.waiting.pop_first() {
-            Some((_, next)) => next.wake(),
+        match queue.pop_next() {
+            Some(next) => next.wake(),
             None => queue.running -= 1,
         }
     }
@@ -137,5 +157,18 @@ mod tests {
         assert!(!late.has_turn() && accepting.poll(&mut cx).is_ready() && late.has_turn());
         drop((flood, late));
         assert_eq!(turns.0.lock().running, 0);
+    }
+
+    #[test]
+    fn many_connections_with_little_debt_do_not_keep_further_ones_out() {
+        let turns = Turns::default();
+        let mut cx = Context::from_waker(Waker::noop());
+        let mut flood = Vec::from_iter((0..1500).map(|_| turns.enter(Duration::ZERO, &cx)));
+        let mut accepting = pin!(turns.let_newcomers_pass());
+        for _ in 0..ACCEPT_SHARE {
+            assert!(accepting.as_mut().poll(&mut cx).is_pending());
+            drop(flood.remove(0));
+        }
+        assert!(accepting.poll(&mut cx).is_ready());
     }
 }
