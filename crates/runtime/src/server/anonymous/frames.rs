@@ -51,6 +51,8 @@ pub(crate) struct Frames {
     starts_request: bool,
     /// The most that the current block can take after decoding.
     decoded_bytes: usize,
+    /// The payload of the current block's complete frames.
+    block_bytes: usize,
 }
 
 /// The effect of some input.
@@ -58,6 +60,8 @@ pub(crate) struct Frames {
 struct Cost {
     kept_bytes: usize,
     encoded_header_bytes: usize,
+    /// With each further frame of a block, the decoder starts an unfinished header again. That may be the whole block.
+    repeated_header_bytes: usize,
     frames: usize,
 }
 
@@ -83,14 +87,15 @@ impl Frames {
             return Poll::Pending;
         }
         let before = buf.filled().len();
-        if self.is_http2() && account.read(Balance::needs_turns) {
+        if self.is_http2() && (self.block_bytes > 0 || account.read(Balance::needs_turns)) {
             ready!(poll_read_at_most(stream, cx, buf, self.missing_bytes()))?;
         } else {
             ready!(Pin::new(stream).poll_read(cx, buf))?;
         }
         let cost = self.read(&buf.filled()[before..]);
         account.change(|balance| {
-            let work = if balance.needs_turns() { cost.frames * FRAME_WORK_BYTES } else { 0 };
+            let frame_work = if balance.needs_turns() { cost.frames * FRAME_WORK_BYTES } else { 0 };
+            let work = frame_work + cost.repeated_header_bytes;
             balance.charge(cost.kept_bytes, work);
             balance.unfinished_bytes = self.decoded_bytes;
             balance.turn_bytes += work + cost.encoded_header_bytes;
@@ -151,11 +156,14 @@ impl Frames {
             _ => return,
         }
         cost.encoded_header_bytes += FRAME_HEAD_BYTES + self.payload_bytes();
+        cost.repeated_header_bytes += self.block_bytes;
+        self.block_bytes += self.payload_bytes();
         self.decoded_bytes = MAX_DECODED_BYTES.min(self.decoded_bytes + self.payload_bytes() * HEADER_BYTES);
         if flags & END_HEADERS != 0 {
             // A request is charged by its real size.
             cost.kept_bytes += if self.starts_request { 0 } else { self.decoded_bytes };
             self.decoded_bytes = 0;
+            self.block_bytes = 0;
         }
     }
 }
@@ -198,5 +206,14 @@ mod tests {
         let mut reader = Frames::default();
         assert_eq!(reader.read(&[b"PUT / HTTP/1.1\r\n", PREFACE].concat()), Cost::default());
         assert!(!reader.is_http2());
+    }
+
+    #[test]
+    fn each_continuation_costs_its_whole_block() {
+        let mut reader = Frames::default();
+        assert_eq!(reader.read(&[PREFACE, &frame(HEADERS, 0, 1, 200)].concat()).repeated_header_bytes, 0);
+        assert_eq!(reader.read(&frame(CONTINUATION, 0, 1, 1)).repeated_header_bytes, 200);
+        assert_eq!(reader.read(&frame(CONTINUATION, END_HEADERS, 1, 1)).repeated_header_bytes, 201);
+        assert_eq!(reader.read(&frame(HEADERS, END_HEADERS, 3, 200)).repeated_header_bytes, 0);
     }
 }
