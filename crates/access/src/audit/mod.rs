@@ -49,7 +49,7 @@ use tracing::{info, warn};
 use self::address::{Network, client_address};
 use self::capture::Capture;
 use self::journal::{Journal, Rank};
-use self::observe::{PendingRecord, PendingSummary};
+use self::observe::{PendingRecord, PendingSummary, answer_denial};
 pub(crate) use self::record::{Call, Note};
 use self::record::{Caller, Record};
 pub(crate) use self::settings::AuditSettings;
@@ -281,11 +281,6 @@ fn rank_of(call: &Call<'_>, head: &Parts) -> Rank {
             _ => Rank::Change,
         },
     }
-}
-
-fn answer_denial(denial: &Denial) -> Response {
-    let status = StatusCode::from_u16(denial.kind.http()).unwrap_or(StatusCode::FORBIDDEN);
-    plain(status, format!("{denial}\n"))
 }
 
 fn refusal() -> Response {

@@ -8,11 +8,13 @@ use std::task::{Context, Poll};
 use axum::body::Body;
 use axum::response::Response;
 use bytes::Bytes;
+use http::StatusCode;
 use http_body::{Frame, SizeHint};
 use http_body_util::BodyExt;
+use larch_api::Denial;
+use larch_runtime::plain;
 use larch_types::ErrorKind;
 
-use super::answer_denial;
 use super::capture::Capture;
 use super::journal::{Journal, Rank};
 use super::record::{Caller, Note, Record};
@@ -116,6 +118,11 @@ impl http_body::Body for CountedBody {
     fn size_hint(&self) -> SizeHint {
         self.body.size_hint()
     }
+}
+
+pub(super) fn answer_denial(denial: &Denial) -> Response {
+    let status = StatusCode::from_u16(denial.kind.http()).unwrap_or(StatusCode::FORBIDDEN);
+    plain(status, format!("{denial}\n"))
 }
 
 /// A failed gRPC call has the HTTP status 200, and its own status in a header.
