@@ -41,7 +41,8 @@ enum Stage {
     Ended,
 }
 
-/// Takes a request out of the budget for anonymous clients, unless its head is large. Its endpoint must bound its memory from here on.
+/// Takes a request out of the budget for anonymous clients, unless its head is large. Its endpoint must bound its memory
+/// from here on.
 pub fn mark_authenticated(request: &Extensions) {
     if let Some(progress) = request.get::<Progress>() {
         progress.advance(Stage::Authenticated);
