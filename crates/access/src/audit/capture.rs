@@ -1,20 +1,21 @@
 //! Copies the parameters of a request, or the beginning of its body, while the handler reads it.
 
+use std::pin::Pin;
 use std::sync::Arc;
+use std::task::{Context, Poll, ready};
 
 use axum::body::Body;
 use bytes::Bytes;
 use http::Method;
-use http::header::{CONTENT_LENGTH, CONTENT_TYPE};
+use http::header::CONTENT_TYPE;
 use http::request::Parts;
-use http_body::Frame;
-use http_body_util::BodyExt;
+use http_body::{Body as HttpBody, Frame, SizeHint};
+use larch_api::Denial;
 use larch_logql::MAX_QUERY_BYTES;
 use parking_lot::Mutex;
 
-use super::record::{
-    Call, MAX_ESCAPE_BYTES, MAX_EXCERPT_BYTES, Record, decode, json_bytes, json_prefix, prefix,
-};
+use super::allowance::QueryAllowance;
+use super::record::{Call, MAX_EXCERPT_BYTES, Record, decode, json_bytes, json_prefix, prefix};
 use crate::routes::Effect;
 
 /// For all parameters but the query. That has room for the longest that can run, so that padding cannot hide it.
@@ -29,19 +30,12 @@ const PARAMETER_OVERHEAD: usize = 8;
 /// Larch reads no credential from a parameter, but clients of other systems send them there.
 const SECRET_NAMES: [&str; 7] = ["token", "password", "secret", "key", "auth", "credential", "signature"];
 
-/// Parameters of SQL have any names, such as `$keyword` or `$author`. Only these endings tell of a secret.
-const SECRET_ENDINGS: [&str; 10] = [
-    "password",
-    "passwd",
-    "secret",
-    "token",
-    "credential",
-    "credentials",
-    "apikey",
-    "accesskey",
-    "secretkey",
-    "privatekey",
-];
+/// Parameters of SQL have any names, such as `$keyword` or `$author`. Only these whole words tell of a secret.
+const SECRET_WORDS: [&str; 5] = ["key", "auth", "authorization", "signature", "passphrase"];
+
+/// So do words with these endings, as in `$dbpassword_prod`.
+const SECRET_ENDINGS: [&str; 9] =
+    ["password", "passwd", "secret", "token", "credential", "apikey", "accesskey", "secretkey", "privatekey"];
 
 pub(super) struct Capture {
     url: Parameters,
@@ -50,9 +44,17 @@ pub(super) struct Capture {
 }
 
 enum CapturedBody {
-    Form(Parameters),
+    /// The verdict on its query is `None` until the form has ended.
+    Form { parameters: Parameters, verdict: Option<Result<(), Denial>> },
     /// One byte more than is recorded tells that there is more.
     Prefix(Vec<u8>),
+}
+
+/// A body that fails instead of ending if the query in its form is refused. So its handler never runs that query.
+struct CopiedBody {
+    body: Body,
+    captured: Arc<Mutex<CapturedBody>>,
+    allowance: QueryAllowance,
 }
 
 /// Parses a form in pieces, with bounded memory.
@@ -67,31 +69,51 @@ struct Parameters {
 }
 
 impl Capture {
-    /// Returns the body for the handler. Nothing is read that the handler does not read.
-    pub(super) fn tee(call: &Call<'_>, head: &Parts, body: Body) -> (Self, Body) {
+    /// Returns the body for the handler. Nothing is read that the handler does not read. Fails if the query in the URL is
+    /// refused.
+    pub(super) fn tee(
+        call: &Call<'_>,
+        head: &Parts,
+        body: Body,
+        allowance: QueryAllowance,
+    ) -> Result<(Self, Body), Denial> {
         let mut url = Parameters::default();
         url.feed(head.uri.query().unwrap_or_default().as_bytes());
+        url.end_parameter();
+        allowance.admit(url.query.as_deref())?;
         let has_document = call.route.contains("/rules") || call.route.ends_with("/keys");
         let captured = if call.effect == Effect::Change && has_document {
             CapturedBody::Prefix(Vec::new())
         } else if has_form(head) {
-            CapturedBody::Form(Parameters::default())
+            CapturedBody::Form { parameters: Parameters::default(), verdict: None }
         } else {
-            return (Self { url, body: None }, body);
+            return Ok((Self { url, body: None }, body));
         };
         let captured = Arc::new(Mutex::new(captured));
-        let shared = Arc::clone(&captured);
-        let copy = move |frame: &Frame<Bytes>| {
-            shared.lock().feed(frame.data_ref().map_or(&[][..], |data| &data[..]))
-        };
-        (Self { url, body: Some(captured) }, Body::new(body.inspect_frame(copy)))
+        let copied = CopiedBody { body, captured: Arc::clone(&captured), allowance };
+        Ok((Self { url, body: Some(captured) }, Body::new(copied)))
+    }
+
+    /// The reason why the body has failed, if the query in its form was refused.
+    pub(super) fn denial(&self) -> Option<Denial> {
+        let captured = self.body.as_ref()?.lock();
+        match &*captured {
+            CapturedBody::Form { verdict: Some(Err(denial)), .. } => Some(denial.clone()),
+            _ => None,
+        }
     }
 
     /// Adds what has been read so far. As for handlers, the query in a form wins over that in the URL.
     pub(super) fn describe(&self, record: &mut Record) {
         if let Some(body) = &self.body {
             match &*body.lock() {
-                CapturedBody::Form(form) => form.clone().describe(record),
+                CapturedBody::Form { parameters, verdict } => {
+                    let mut form = parameters.clone();
+                    if *verdict != Some(Ok(())) {
+                        form.shorten_query();
+                    }
+                    form.describe(record);
+                }
                 CapturedBody::Prefix(bytes) if bytes.is_empty() => {}
                 CapturedBody::Prefix(bytes) => {
                     let text = String::from_utf8_lossy(bytes);
@@ -103,17 +125,6 @@ impl Capture {
         }
         self.url.clone().describe(record);
     }
-}
-
-/// The most that the query of a request can take in its record. The body is not read yet.
-pub(super) fn max_query_bytes(head: &Parts) -> usize {
-    // In a URL, `%01` becomes six bytes, and `"` two.
-    let in_url = 2 * head.uri.query().map_or(0, str::len);
-    if !has_form(head) {
-        return in_url;
-    }
-    let announced = head.headers.get(CONTENT_LENGTH).and_then(|length| length.to_str().ok()?.parse().ok());
-    in_url.max(MAX_ESCAPE_BYTES * announced.unwrap_or(MAX_QUERY_BYTES).min(MAX_QUERY_BYTES))
 }
 
 /// Adds the first parameters in the URL. The body of a denied request is never read.
@@ -137,20 +148,75 @@ fn has_form(head: &Parts) -> bool {
 }
 
 fn is_secret(name: &str) -> bool {
-    let name = name.to_ascii_lowercase();
-    if name.starts_with('$') {
-        let letters = name.replace(|character: char| !character.is_ascii_alphabetic(), "");
-        return SECRET_ENDINGS.iter().any(|ending| letters.ends_with(ending));
+    let Some(name) = name.strip_prefix('$') else {
+        let name = name.to_ascii_lowercase();
+        return SECRET_NAMES.iter().any(|secret| name.contains(secret));
+    };
+    // Alone, it usually names a field.
+    if name.eq_ignore_ascii_case("key") {
+        return false;
     }
-    SECRET_NAMES.iter().any(|secret| name.contains(secret))
+    spaced_words(name).split(' ').any(|word| {
+        let word = word.strip_suffix('s').unwrap_or(word);
+        SECRET_WORDS.contains(&word) || SECRET_ENDINGS.iter().any(|ending| word.ends_with(ending))
+    })
+}
+
+/// `signingKey_old` becomes `signing key old`.
+fn spaced_words(name: &str) -> String {
+    let mut words = String::new();
+    let mut follows_lowercase = false;
+    for character in name.chars() {
+        if follows_lowercase && character.is_ascii_uppercase() {
+            words.push(' ');
+        }
+        words.push(if character.is_ascii_alphabetic() { character.to_ascii_lowercase() } else { ' ' });
+        follows_lowercase = character.is_ascii_lowercase();
+    }
+    words
 }
 
 impl CapturedBody {
     fn feed(&mut self, bytes: &[u8]) {
         match self {
-            Self::Form(form) => form.feed(bytes),
+            Self::Form { parameters, .. } => parameters.feed(bytes),
             Self::Prefix(kept) => kept.extend(bytes.iter().take(MAX_BODY_BYTES + 1 - kept.len())),
         }
+    }
+
+    fn end(&mut self, allowance: &QueryAllowance) -> Result<(), Denial> {
+        let Self::Form { parameters, verdict } = self else { return Ok(()) };
+        parameters.end_parameter();
+        verdict.get_or_insert_with(|| allowance.admit(parameters.query.as_deref())).clone()
+    }
+}
+
+impl HttpBody for CopiedBody {
+    type Data = Bytes;
+    type Error = axum::Error;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
+        let frame = ready!(Pin::new(&mut self.body).poll_frame(cx)?);
+        let mut captured = self.captured.lock();
+        if let Some(data) = frame.as_ref().and_then(Frame::data_ref) {
+            captured.feed(data);
+        }
+        // A reader that knows the length may stop at the last frame.
+        if frame.is_none() || self.body.is_end_stream() || self.body.size_hint().upper() == Some(0) {
+            captured.end(&self.allowance).map_err(axum::Error::new)?;
+        }
+        Poll::Ready(frame.map(Ok))
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.body.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.body.size_hint()
     }
 }
 
@@ -191,6 +257,16 @@ impl Parameters {
         self.is_truncated |= kept.len() < value.len();
         self.other_bytes += name_bytes + json_bytes(kept);
         self.others.push((name, kept.to_owned()));
+    }
+
+    /// For a query that has not run, and is therefore not charged.
+    fn shorten_query(&mut self) {
+        self.end_parameter();
+        if let Some(query) = &mut self.query {
+            let kept = json_prefix(query, MAX_EXCERPT_BYTES).len();
+            self.is_truncated |= kept < query.len();
+            query.truncate(kept);
+        }
     }
 
     fn describe(mut self, record: &mut Record) {
@@ -256,5 +332,17 @@ mod tests {
         }
         let record = describe(&format!("query={}", "%20".repeat(200_000)), 1000);
         assert_eq!((record.query.unwrap().len(), record.truncated), (MAX_QUERY_BYTES, true));
+    }
+
+    #[test]
+    fn any_word_in_a_parameter_of_sql_can_tell_of_a_secret() {
+        let secrets = "$db_password_prod $password_hash $secret_value $authorization $auth $signing_key $token_a \
+                       $signature $signingKeyOld $APIKEY $dbpassword2 $credentials";
+        for name in secrets.split(' ') {
+            assert!(is_secret(name), "{name}");
+        }
+        for name in ["$keyword", "$author", "$key", "$monkey", "$tokenizer", "$secretary_id"] {
+            assert!(!is_secret(name), "{name}");
+        }
     }
 }

@@ -8,11 +8,13 @@ use std::task::{Context, Poll};
 use axum::body::Body;
 use axum::response::Response;
 use bytes::Bytes;
+use http::StatusCode;
 use http_body::{Frame, SizeHint};
 use http_body_util::BodyExt;
+use larch_api::Denial;
+use larch_runtime::plain;
 use larch_types::ErrorKind;
 
-use super::allowance::Reservation;
 use super::capture::Capture;
 use super::journal::{Journal, Rank};
 use super::record::{Caller, Note, Record};
@@ -27,7 +29,6 @@ pub(super) struct PendingRecord {
     record: Record,
     rank: Rank,
     capture: Capture,
-    _reservation: Option<Reservation>,
 }
 
 /// A request that is counted in a summary.
@@ -43,19 +44,15 @@ struct CountedBody {
 }
 
 impl PendingRecord {
-    pub(super) fn new(
-        journal: &Arc<Journal>,
-        mut record: Record,
-        rank: Rank,
-        capture: Capture,
-        reservation: Option<Reservation>,
-    ) -> Self {
+    pub(super) fn new(journal: &Arc<Journal>, mut record: Record, rank: Rank, capture: Capture) -> Self {
         record.caller.status = Some(CANCELLED);
-        Self { journal: Arc::clone(journal), record, rank, capture, _reservation: reservation }
+        Self { journal: Arc::clone(journal), record, rank, capture }
     }
 
     /// A tail is recorded when it opens, because the response that switches to a WebSocket has no body.
     pub(super) fn finish(mut self, response: Response) -> Response {
+        // The handler has only seen a body that failed.
+        let response = self.capture.denial().map_or(response, |denial| answer_denial(&denial));
         self.record.caller.status = Some(status_of(&response));
         self.record.note = response.extensions().get::<Note>().map(|note| note.0.clone());
         self.record.bytes = Some(0);
@@ -121,6 +118,11 @@ impl http_body::Body for CountedBody {
     fn size_hint(&self) -> SizeHint {
         self.body.size_hint()
     }
+}
+
+pub(super) fn answer_denial(denial: &Denial) -> Response {
+    let status = StatusCode::from_u16(denial.kind.http()).unwrap_or(StatusCode::FORBIDDEN);
+    plain(status, format!("{denial}\n"))
 }
 
 /// A failed gRPC call has the HTTP status 200, and its own status in a header.
