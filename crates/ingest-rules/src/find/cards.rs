@@ -7,7 +7,6 @@ use std::ops::{Range, RangeInclusive};
 use super::found::{Findings, Shape};
 use super::values::{is_name_byte, is_quote};
 use super::words::{is_in, split};
-use crate::unescape::Unescaped;
 
 /// The lengths of numbers, with their first four digits.
 const ISSUERS: [(usize, RangeInclusive<u16>); 21] = [
@@ -40,13 +39,13 @@ const ISSUERS: [(usize, RangeInclusive<u16>); 21] = [
 ];
 
 /// A number after one of these words is an id, a time or a size.
-const ID_WORDS: &str = "at bytes channel checksum correlation cursor date event guid hash id ids item job key message \
-    micros msg nanos nonce offset order parent post req request run seed seq sequence session size snowflake span task \
+const ID_WORDS: &str = "at bytes channel checksum correlation cursor date event guid hash id ids item job key \
+    micros nanos nonce offset order parent post req request run seed seq sequence session size snowflake span task \
     thread time timestamp trace ts tweet tx txn uid us user uuid version";
 
-/// A JSON number or a part of a path is a card only soon after one of these words.
-const CARD_WORDS: &str = "acct amex card cardno cardnum cardnumber cards cc ccn ccnum credit creditcard debit mastercard \
-    number pan pay payment payments visa";
+/// Soon after one of these words, a number is a card unless it is called an id. A JSON number or a part of a path needs one.
+const CARD_WORDS: &str = "account acct amex card cardholder cardno cardnum cardnumber cards cc ccn ccno ccnum ccnumber \
+    credit creditcard debit mastercard number pan pay payment payments visa";
 
 /// How far these words may be from the number.
 const MAX_DISTANCE: usize = 64;
@@ -84,7 +83,7 @@ fn find_in_run(findings: &mut Findings<'_, '_>, run: Range<usize>, rule: usize, 
     let text = findings.text;
     let mut start = run.start;
     while start + MIN_DIGITS <= run.end {
-        match card_end(text, start) {
+        match card_end(findings, start) {
             Some(end) => {
                 let has_groups = text.bytes[start..end].iter().copied().any(is_gap);
                 if has_groups || !is_id(findings, start, previous) {
@@ -98,7 +97,8 @@ fn find_in_run(findings: &mut Findings<'_, '_>, run: Range<usize>, rule: usize, 
 }
 
 /// Returns the end of the longest card number that starts here.
-fn card_end(text: &Unescaped<'_>, start: usize) -> Option<usize> {
+fn card_end(findings: &Findings<'_, '_>, start: usize) -> Option<usize> {
+    let text = findings.text;
     if is_joined(text.bytes[..start].iter().rev().copied()) {
         return None;
     }
@@ -113,7 +113,8 @@ fn card_end(text: &Unescaped<'_>, start: usize) -> Option<usize> {
         }
         digits[count..count + group.len()].copy_from_slice(group);
         count += group.len();
-        if is_card(&digits[..count], at > start) && !is_joined(text.bytes[end..].iter().copied()) {
+        let is_likely = || at > start || (count == 16 && follows_card_word(findings, start));
+        if is_card(&digits[..count], is_likely) && !is_joined(text.bytes[end..].iter().copied()) {
             found = Some(end);
         }
         if !is_gap(text.byte(end)) || group.len() > MAX_GROUP_DIGITS {
@@ -147,15 +148,24 @@ fn follows_id_word(findings: &Findings<'_, '_>, start: usize) -> bool {
     let before = if gap.len() == start { findings.name } else { before };
     let before = &before[before.len().saturating_sub(MAX_DISTANCE)..];
     let words = split(before);
-    let mentions_card = || words.iter().any(|word| is_in(CARD_WORDS, &before[word.clone()]));
     let is_json_number = gap.starts_with(b"\":") && !gap[1..].iter().copied().any(is_quote);
     let last = words.last().filter(|_| before.last().is_some_and(|byte| is_name_byte(*byte)));
     let last = last.map_or(&b""[..], |word| &before[word.clone()]);
     // `traceid`, but not `paid`.
     let stem = last.strip_suffix(b"id").or(last.strip_suffix(b"ID")).unwrap_or(last);
-    is_in(ID_WORDS, last)
-        || is_in(ID_WORDS, stem)
-        || ((is_json_number || before.ends_with(b"/")) && !mentions_card())
+    if is_in("id ids", last) || (stem != last && is_in(ID_WORDS, stem)) {
+        return true;
+    }
+    (is_in(ID_WORDS, last) || is_json_number || before.ends_with(b"/")) && !follows_card_word(findings, start)
+}
+
+/// A label or metadata has its name outside of the text.
+fn follows_card_word(findings: &Findings<'_, '_>, start: usize) -> bool {
+    let has_card_word = |text: &[u8]| {
+        let near = &text[text.len().saturating_sub(MAX_DISTANCE)..];
+        split(near).into_iter().any(|word| is_in(CARD_WORDS, &near[word]))
+    };
+    has_card_word(&findings.text.bytes[..start]) || has_card_word(findings.name)
 }
 
 /// A form sends a blank as a plus sign.
@@ -174,12 +184,12 @@ fn is_joined(mut neighbours: impl Iterator<Item = u8>) -> bool {
     }
 }
 
-/// Groups are rare in other numbers, so any issuer counts with them. Without, 19 digits are more likely an id of 64 bits.
-fn is_card(digits: &[u8], has_groups: bool) -> bool {
+/// Any issuer counts if groups or a word make a card likely. Without groups, 19 digits are more likely an id of 64 bits.
+fn is_card(digits: &[u8], is_likely: impl FnOnce() -> bool) -> bool {
     let first = digits.iter().take(4).fold(0, |number, digit| number * 10 + u16::from(digit - b'0'));
     let is_issued = ISSUERS.iter().any(|(length, firsts)| *length == digits.len() && firsts.contains(&first));
-    let is_grouped_card = has_groups && matches!(digits.len(), 16 | 19) && (4000..7000).contains(&first);
-    (is_issued || is_grouped_card) && luhn_sum(digits).is_multiple_of(10)
+    let is_possible = matches!(digits.len(), 16 | 19) && (4000..7000).contains(&first);
+    (is_issued || is_possible) && luhn_sum(digits).is_multiple_of(10) && (is_issued || is_likely())
 }
 
 fn luhn_sum(digits: &[u8]) -> u32 {

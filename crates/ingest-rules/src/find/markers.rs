@@ -3,10 +3,10 @@
 use std::ops::Range;
 
 use aho_corasick::{AhoCorasick, Input, MatchKind};
-use memchr::memmem;
+use memchr::{memchr_iter, memmem};
 
 use super::found::{Candidate, Findings, MIN_SECRET_BYTES, Shape};
-use super::statements::{self, ShortOption, Statements};
+use super::statements::{self, Statements};
 use super::tokens::is_base64url;
 use super::urls::{self, UserInfo, is_base64};
 use crate::unescape::Unescaped;
@@ -34,18 +34,15 @@ enum TokenMarker {
 enum PasswordMarker {
     Sql,
     Identified,
-    Command(ShortOption),
-    GoAddress,
+    Mysql,
+    Login,
+    Redis,
     Oracle,
     Code,
 }
 
-const MYSQL: PasswordMarker = PasswordMarker::Command(ShortOption { letter: b'p', allows_blank: false });
-const LOGIN: PasswordMarker = PasswordMarker::Command(ShortOption { letter: b'p', allows_blank: true });
-const REDIS: PasswordMarker = PasswordMarker::Command(ShortOption { letter: b'a', allows_blank: true });
-
 /// With three bytes or more in each, the searcher rarely stops in vain. With more than 64 texts, it is much slower.
-const MARKERS: [(Marker, &[&str]); 16] = [
+const MARKERS: [(Marker, &[&str]); 15] = [
     (Marker::Url, &["://"]),
     (Marker::Token(TokenMarker::Slack), &["xox"]),
     (Marker::Token(TokenMarker::Jwt), &["eyJ"]),
@@ -69,10 +66,12 @@ const MARKERS: [(Marker, &[&str]); 16] = [
         &["PASSWORD ", "PASSWORD(", "Password ", "password ", "password("],
     ),
     (Marker::Password(PasswordMarker::Identified), &["IDENTIFIED ", "Identified ", "identified "]),
-    (Marker::Password(MYSQL), &["mysql ", "mysqldump ", "mysqladmin ", "mariadb "]),
-    (Marker::Password(LOGIN), &["sshpass ", "docker login "]),
-    (Marker::Password(REDIS), &["redis-cli "]),
-    (Marker::Password(PasswordMarker::GoAddress), &["@tcp(", "@unix("]),
+    (
+        Marker::Password(PasswordMarker::Mysql),
+        &["mysql ", "mysqldump ", "mysqladmin ", "mariadb ", "mariadb-dump ", "mariadb-admin "],
+    ),
+    (Marker::Password(PasswordMarker::Login), &["sshpass ", "docker login "]),
+    (Marker::Password(PasswordMarker::Redis), &["redis-cli "]),
     (Marker::Password(PasswordMarker::Oracle), &["oracle:thin:"]),
     (Marker::Password(PasswordMarker::Code), &["code", "Code", "otp", "OTP"]),
 ];
@@ -114,7 +113,13 @@ impl Markers {
             return;
         }
         let text = findings.text;
-        let mut statements = Statements::default();
+        if let Some(rule) = passwords {
+            // Some of these markers have only two bytes, which would slow the searcher down.
+            for at_sign in memchr_iter(b'@', &text.bytes) {
+                findings.add_candidate(urls::password_before(text, at_sign), rule, Shape::Loose);
+            }
+        }
+        let mut statements = Statements::new();
         let mut from = 0;
         while let Some(found) = self.searcher.find(Input::new(&*text.bytes).range(from..)) {
             let marker = found.range();
@@ -164,7 +169,7 @@ fn token(text: &Unescaped<'_>, kind: TokenMarker, marker: Range<usize>) -> Candi
         TokenMarker::Pem => private_key(text, marker.end),
         TokenMarker::Webhook => urls::webhook_path(text, marker.end),
         TokenMarker::Bot => urls::bot_token(text, marker.end),
-        TokenMarker::Signature => urls::signature(text, marker.end),
+        TokenMarker::Signature => urls::signature(text, marker),
     }
 }
 
@@ -180,10 +185,9 @@ fn read_password(
     match kind {
         PasswordMarker::Sql => statements::read_password(findings, marker, rule),
         PasswordMarker::Identified => statements.read_identified(findings, marker, rule),
-        PasswordMarker::Command(option) => statements.read_command(findings, marker.end - 1, option, rule),
-        PasswordMarker::GoAddress => {
-            findings.add_candidate(urls::password_before(text, marker.start), rule, Shape::Loose)
-        }
+        PasswordMarker::Mysql => statements.mysql.read(findings, marker, rule),
+        PasswordMarker::Login => statements.login.read(findings, marker, rule),
+        PasswordMarker::Redis => statements.redis.read(findings, marker, rule),
         PasswordMarker::Oracle => {
             findings.add_candidate(urls::oracle_password(text, marker.end), rule, Shape::Text)
         }

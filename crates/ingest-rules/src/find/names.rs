@@ -27,7 +27,7 @@ const TOKEN_NAMES: &str = "token secret secrets apikey accesskey secretkey priva
     appkey authkey jwtkey licensekey sharedkey subscriptionkey";
 const CARD_NAMES: &str = "cardnumber cvv cvc";
 
-/// Before a built-in name, these show that it is no secret. Windows logs `PublicKeyToken` and `ElevatedToken` all the time.
+/// Before `Token`, these show that it is no secret. Windows logs `PublicKeyToken` and `ElevatedToken` all the time.
 const HARMLESS_STARTS: [&[u8]; 2] = [b"PublicKey", b"Elevated"];
 
 /// Queries depend on these names, so a field such as `name` or `id` does not hide them.
@@ -319,7 +319,9 @@ impl Name {
         if !self.is_built_in {
             return *before == b'.' || is_start(written, start);
         }
-        if HARMLESS_STARTS.iter().any(|harmless| written[..start].ends_with(harmless)) {
+        if self.letters == b"token"
+            && HARMLESS_STARTS.iter().any(|harmless| written[..start].ends_with(harmless))
+        {
             return false;
         }
         let is_hump = !before.is_ascii_uppercase() && written[start].is_ascii_uppercase();

@@ -4,27 +4,48 @@ use std::ops::Range;
 
 use super::found::{Findings, Shape};
 use super::values::{Assignment, OpenQuotes, is_name_byte, is_quote, read_value};
+use super::words::is_in;
 use crate::unescape::Unescaped;
 
-/// How far the words of a statement or a command may be apart. It keeps the time linear.
+/// How far the words of a statement may be apart. It keeps the time linear.
 const MAX_DISTANCE: usize = 128;
+/// A long host and the paths of three certificates fit. An option further away more likely belongs to something else.
+const MAX_COMMAND_BYTES: usize = 1_024;
+/// Options of `find /var/lib/mysql`.
+const OTHER_OPTIONS: &str = "-path -perm -print -print0 -printf -prune";
 
-/// A command that takes a password with a short option.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct ShortOption {
-    pub(super) letter: u8,
-    /// Whether a blank may follow the option. After `mysql -p `, a database follows.
-    pub(super) allows_blank: bool,
+/// Reads one text. Calls must come in ascending order.
+pub(super) struct Statements {
+    quotes: OpenQuotes,
+    pub(super) mysql: Commands,
+    pub(super) login: Commands,
+    pub(super) redis: Commands,
 }
 
-/// Reads one text. Calls must come in ascending order, and each returns how far it has read.
-#[derive(Default)]
-pub(super) struct Statements {
+/// Reads the commands that take a password with the same short option.
+///
+/// Other secrets may come between a command and its option, so this runs ahead of the search for markers.
+pub(super) struct Commands {
+    letter: u8,
+    /// Whether a blank may follow the option. After `mysql -p `, a database follows.
+    allows_blank: bool,
+    /// No byte before this position is read again, which keeps the time linear.
+    read: usize,
     quotes: OpenQuotes,
 }
 
 impl Statements {
+    pub(super) fn new() -> Self {
+        Self {
+            quotes: OpenQuotes::default(),
+            mysql: Commands::new(b'p', false),
+            login: Commands::new(b'p', true),
+            redis: Commands::new(b'a', true),
+        }
+    }
+
     /// `IDENTIFIED BY '…'` and `IDENTIFIED WITH plugin BY '…' REPLACE '…'`. Oracle needs no quotes.
+    /// Returns how far it has read.
     pub(super) fn read_identified(
         &mut self,
         findings: &mut Findings<'_, '_>,
@@ -32,6 +53,10 @@ impl Statements {
         rule: usize,
     ) -> usize {
         let text = findings.text;
+        let before = &text.bytes[word.start.saturating_sub(MAX_DISTANCE)..word.start];
+        if [" was ", " were ", " been "].iter().any(|verb| before.ends_with(verb.as_bytes())) {
+            return word.end;
+        }
         let next = text.run_end(word.end, |byte| byte == b' ');
         let value = match skip_word(text, next, "with").or_else(|| skip_word(text, next, "via")) {
             Some(plugin) => {
@@ -50,59 +75,72 @@ impl Statements {
             let old = skip_word(text, next, "replace").filter(|old| text.byte(*old) == b'\'');
             return old.map_or(end, |old| hide_string(findings, old, rule));
         }
-        let before = &text.bytes[word.start.saturating_sub(MAX_DISTANCE)..word.start];
         let has = |part: &[u8]| before.windows(part.len()).any(|found| found.eq_ignore_ascii_case(part));
         let is_statement =
             text.bytes[word.start + 1].is_ascii_uppercase() || has(b"create user") || has(b"alter user");
         if is_quote(text.byte(value)) || is_statement {
-            self.hide_value(findings, word, value, rule)
+            hide_value(findings, &mut self.quotes, word, value, rule)
         } else {
             word.end
         }
     }
+}
 
-    /// `mysql -u ann -p…`. `start` is within the command, before its options.
-    pub(super) fn read_command(
+impl Commands {
+    fn new(letter: u8, allows_blank: bool) -> Self {
+        Self { letter, allows_blank, read: 0, quotes: OpenQuotes::default() }
+    }
+
+    /// `mysql -u ann -p…`. `command` ends with a blank. Returns its end, where the search for markers goes on.
+    pub(super) fn read(
         &mut self,
         findings: &mut Findings<'_, '_>,
-        start: usize,
-        option: ShortOption,
+        command: Range<usize>,
         rule: usize,
     ) -> usize {
         let text = findings.text;
-        for at in start..text.bytes.len().min(start + MAX_DISTANCE) {
+        let start = self.read.max(command.end - 1);
+        for at in start..text.bytes.len().min(command.end + MAX_COMMAND_BYTES) {
+            self.read = at;
             match text.bytes[at..] {
                 [b';' | b'|' | b'&', b' ', ..] | [b'\n', ..] | [b'"', b',' | b'}', ..] => break,
-                [b' ', b'-', letter, next, ..] if letter == option.letter => {
-                    if next == b' ' && !option.allows_blank {
+                [b' ', b'-', letter, next, ..] if letter == self.letter => {
+                    let has_blank = next == b' ';
+                    if self.allows_blank || !(has_blank || is_other_option(text, at + 1)) {
+                        let from = at + 3 + usize::from(has_blank);
+                        self.read = hide_value(findings, &mut self.quotes, at + 1..at + 3, from, rule);
                         break;
                     }
-                    return self.hide_value(
-                        findings,
-                        at + 1..at + 3,
-                        at + 3 + usize::from(next == b' '),
-                        rule,
-                    );
                 }
                 _ => {}
             }
         }
-        start
+        command.end
     }
+}
 
-    /// Hides a word, or a string in any quotes.
-    fn hide_value(
-        &mut self,
-        findings: &mut Findings<'_, '_>,
-        name: Range<usize>,
-        from: usize,
-        rule: usize,
-    ) -> usize {
-        let assignment = Assignment { separator: name.end - 1, name, quote: None, from };
-        let Some((range, _)) = read_value(findings.text, &assignment, &mut self.quotes) else { return from };
-        findings.add(range.clone(), rule, Shape::Loose);
-        range.end
-    }
+/// `-print`, or the ports of `docker run --name mysql -p3306:3306`.
+fn is_other_option(text: &Unescaped<'_>, dash: usize) -> bool {
+    let end = text.run_end(dash, |byte| !byte.is_ascii_whitespace() && byte != b'"');
+    let option = &text.bytes[dash..end];
+    let is_port = |port: &[u8]| (2..=5).contains(&port.len()) && port.iter().all(u8::is_ascii_digit);
+    let colon = option.iter().skip(2).position(|byte| *byte == b':').map(|place| place + 2);
+    is_in(OTHER_OPTIONS, option)
+        || colon.is_some_and(|at| is_port(&option[2..at]) && is_port(&option[at + 1..]))
+}
+
+/// Hides a word, or a string in any quotes. Returns how far it has read.
+fn hide_value(
+    findings: &mut Findings<'_, '_>,
+    quotes: &mut OpenQuotes,
+    name: Range<usize>,
+    from: usize,
+    rule: usize,
+) -> usize {
+    let assignment = Assignment { separator: name.end - 1, name, quote: None, from };
+    let Some((range, _)) = read_value(findings.text, &assignment, quotes) else { return from };
+    findings.add(range.clone(), rule, Shape::Loose);
+    range.end
 }
 
 /// Reads `PASSWORD '…'`, `PASSWORD('…')`, `PASSWORD E'…'` or `SET PASSWORD FOR ann = '…'`, and returns how far.

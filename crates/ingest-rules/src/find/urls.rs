@@ -6,7 +6,7 @@ use memchr::{memchr, memrchr};
 
 use super::found::{Candidate, MIN_SECRET_BYTES};
 use super::tokens::{has_long_word, is_base64url};
-use super::values::is_quote;
+use super::values::{is_name_byte, is_quote};
 use crate::mask::is_mask;
 use crate::unescape::Unescaped;
 
@@ -16,6 +16,11 @@ const MIN_USER_TOKEN_BYTES: usize = 12;
 const MAX_MASK_BYTES: usize = 23;
 /// Limits the search backwards from `@tcp(`, so that it takes linear time.
 const MAX_CREDENTIALS_BYTES: usize = 256;
+
+/// In these URLs of Azure, the user is the name of a container.
+const CONTAINER_SCHEMES: [&[u8]; 4] = [b"abfs://", b"abfss://", b"wasb://", b"wasbs://"];
+/// These signatures are a part of source code.
+const CODE_SIGNATURES: [&[u8]; 3] = [b"method_", b"function_", b"type_"];
 
 /// The parts of `://ann:password@host/`. Both are empty if they are missing.
 #[derive(Default)]
@@ -52,12 +57,16 @@ impl UserInfo {
         }
     }
 
-    /// `https://TOKEN@host`, and GitHub's `https://TOKEN:x-oauth-basic@host`.
+    /// `https://TOKEN@host`, also with a placeholder for the password: `https://TOKEN:X@host`.
     pub(super) fn is_user_a_token(&self, text: &Unescaped<'_>) -> bool {
         let user = &text.bytes[self.user.clone()];
         let password = &text.bytes[self.password.clone()];
         let is_mixed = user.iter().any(|byte| byte.is_ascii_digit() || byte.is_ascii_uppercase());
-        (password.is_empty() || password == b"x-oauth-basic")
+        let is_name = user.len() < MIN_SECRET_BYTES && user.iter().skip(1).all(u8::is_ascii_lowercase);
+        let before = &text.bytes[..self.user.start];
+        (password.len() <= 1 || password == b"x-oauth-basic" || password == b"api_token")
+            && !is_name
+            && !CONTAINER_SCHEMES.iter().any(|scheme| before.ends_with(scheme))
             && user.iter().all(|byte| is_base64(*byte))
             && (has_long_word(user) || (user.len() >= MIN_USER_TOKEN_BYTES && is_mixed))
     }
@@ -74,14 +83,20 @@ pub(super) fn bot_token(text: &Unescaped<'_>, start: usize) -> Candidate {
 }
 
 /// The signature of a signed URL. `sig=15` is a signal.
-pub(super) fn signature(text: &Unescaped<'_>, start: usize) -> Candidate {
-    let range = start..text.run_end(start, is_base64);
+pub(super) fn signature(text: &Unescaped<'_>, name: Range<usize>) -> Candidate {
+    if CODE_SIGNATURES.iter().any(|word| text.bytes[..name.start].ends_with(word)) {
+        return Candidate::NONE;
+    }
+    let range = name.end..text.run_end(name.end, is_base64);
     let is_words = text.bytes[range.clone()].iter().all(|byte| byte.is_ascii_lowercase() || *byte == b'_');
     Candidate { is_secret: range.len() >= MIN_SECRET_BYTES && !is_words, range }
 }
 
-/// The password of `ann:password@tcp(db)/shop`, as Go's driver for MySQL takes it.
+/// The password of `ann:password@tcp(db)/shop`, as Go's driver for MySQL takes it. `@(db)/shop` and `@/shop` are short forms.
 pub(super) fn password_before(text: &Unescaped<'_>, at_sign: usize) -> Candidate {
+    if !is_go_address(text, at_sign + 1) {
+        return Candidate::NONE;
+    }
     let near = &text.bytes[at_sign.saturating_sub(MAX_CREDENTIALS_BYTES)..at_sign];
     let word = near.rsplit(u8::is_ascii_whitespace).next().unwrap_or_default();
     // The password may have quotes and colons. The user has neither.
@@ -92,6 +107,16 @@ pub(super) fn password_before(text: &Unescaped<'_>, at_sign: usize) -> Candidate
     let range = at_sign - word.len() + user + user_bytes + 1..at_sign;
     // In `"dsn":"ann@tcp(db)"`, the colon belongs to the JSON.
     Candidate { is_secret: user_bytes > 0, range }
+}
+
+fn is_go_address(text: &Unescaped<'_>, start: usize) -> bool {
+    let rest = &text.bytes[start..];
+    // PowerShell writes lists as `@(a)`.
+    if rest.starts_with(b"(") {
+        let end = text.run_end(start + 1, |byte| is_name_byte(byte) || b":[]".contains(&byte));
+        return text.bytes[end..].starts_with(b")/");
+    }
+    ["tcp(", "unix(", "cloudsql(", "/"].iter().any(|network| rest.starts_with(network.as_bytes()))
 }
 
 /// The password of `jdbc:oracle:thin:ann/password@db`.

@@ -81,8 +81,7 @@ pub(super) fn read_value(
         name.len() >= word.len() && text.bytes[name.end - word.len()..name.end].eq_ignore_ascii_case(word)
     };
     let is_cookie = ends_with(b"cookie");
-    // The cookie of the Remote Desktop Protocol is the name of a user.
-    if is_cookie && text.bytes[*from..].starts_with(b"mstshash") {
+    if is_cookie && is_remote_desktop_cookie(text, *from) {
         return None;
     }
     // PowerShell logs its scripts: `$a.Credentials = [Net.CredentialCache]::DefaultCredentials`.
@@ -102,6 +101,21 @@ pub(super) fn read_value(
         (None, _) => (reader.words_end(*from, ends_with(b"authorization")), Shape::Loose),
     };
     (!NO_VALUES.contains(&&text.bytes[*from..end])).then_some((*from..end, shape))
+}
+
+/// The Remote Desktop Protocol has the name of a user as its only cookie.
+fn is_remote_desktop_cookie(text: &Unescaped<'_>, from: usize) -> bool {
+    const NAME: &[u8] = b"mstshash";
+    if !text.bytes[from..].starts_with(NAME) {
+        return false;
+    }
+    // A printed pattern escapes the equals sign.
+    let equals = text.run_end(from + NAME.len(), |byte| byte == b'\\');
+    if text.byte(equals) != b'=' {
+        return false;
+    }
+    let end = text.run_end(equals + 1, |byte| is_name_byte(byte) || b"\\/@$".contains(&byte));
+    b"\0\r\n\t\"".contains(&text.byte(end))
 }
 
 /// A command line ends at `; `, `| `, `&& ` or with the string around it. Positions must come in ascending order.

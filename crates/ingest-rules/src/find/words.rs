@@ -17,27 +17,27 @@ pub(super) const DESCRIBING_WORDS: &str = "age at changed count created enabled 
     length lifetime ms policy rate required seconds ttl type updated valid";
 
 /// These do too, but could also be the members of a secret object that an input has flattened.
-const SETTING_WORDS: &str = "algorithm arn attempts audience auth authentication backend cache change check command days \
-    dir directory disabled duration encoder endpoint env error errors expire failed failures field file format hasher \
-    header hint host id ids interval issuer kind len limit location login manager max method min minutes mode mount name \
-    names namespace path prefix prompt provider ref refresh region reset result rotation scope set size source state \
-    status store strength time timeout uri url usage used user username version";
+const SETTING_WORDS: &str = "algorithm arn attempts audience authentication change check command days dir directory \
+    disabled duration encoder endpoint env error errors expire failed failures field file format found hasher header hint \
+    host id ids interval invalid issuer kind len limit location login manager max method min minutes mismatch missing mode \
+    mount name names namespace path prefix prompt provider ref region reset result rotation scope set size source state \
+    status store strength time timeout total uri url usage used user username version";
 
 /// These tell which of several secrets is meant.
-const QUALIFIERS: &str = "admin b64 backup base clear cleartext confirm current default dev development hash hex live \
+const QUALIFIERS: &str = "admin b64 backup base ci clear cleartext confirm current default dev development hash hex live \
     local new old plain plaintext previous primary prod production qa raw secondary stage staging str string test text \
     value";
 
 /// Before `_KEY`, these show that it is no secret.
-const HARMLESS_KEYS: &str = "annotation bucket cache config dedup field file foreign group hash id idempotency index \
-    kms label lock log map message meta object partition primary project pub public publishable range reg registry routing \
-    row s3 shard site sort storage tag unique";
+const HARMLESS_KEYS: &str = "annotation bucket cache config dedup dup duplicate field file foreign group hash id \
+    idempotency index issue kms label lock log map message meta object partition primary project pub public publishable \
+    range reg registry routing row shard site sort tag unique";
 
 /// A longer name is more likely a sentence or a path. The limit keeps the time linear.
 const MAX_NAME_BYTES: usize = 128;
 
 /// Each name that `pattern_of` accepts has one of these parts. They lack the first letter if that has either case.
-const PARTS: [&str; 17] = [
+const PARTS: [&str; 18] = [
     "assword",
     "asswd",
     "assphrase",
@@ -49,6 +49,7 @@ const PARTS: [&str; 17] = [
     "pi-key",
     "ccess_key",
     "rivate_key",
+    "_pass_",
     "PASS",
     "PWD_",
     "SECRET",
@@ -94,7 +95,10 @@ pub(super) fn pattern_of(name: &[u8]) -> Option<BuiltInPattern> {
         } else if later.clone().all(|word| word.iter().all(u8::is_ascii_digit) || is_in(QUALIFIERS, word)) {
             true
         } else {
-            let describes = later.any(|word| is_in(DESCRIBING_WORDS, word) || is_in(SETTING_WORDS, word));
+            // `DB_PASSWORD_OWNER` may be the password of that role.
+            let is_owner = rest == b"_owner" && secret.pattern == BuiltInPattern::Token;
+            let describes =
+                is_owner || later.any(|word| is_in(DESCRIBING_WORDS, word) || is_in(SETTING_WORDS, word));
             secret.is_certain && rest[0] == b'_' && !rest.contains(&b'.') && !describes
         };
         return is_secret.then_some(secret.pattern);
@@ -110,7 +114,8 @@ struct SecretWord {
 
 fn secret_word(before: &[u8], word: &[u8], is_variable: bool) -> Option<SecretWord> {
     let is_key = word.eq_ignore_ascii_case(b"key") && !before.is_empty();
-    let pattern = if is_in("password passwd passphrase", word) || (is_variable && is_in("pass pwd", word)) {
+    let is_short_password = is_in("pass pwd", word) && (is_variable || !before.is_empty());
+    let pattern = if is_in("password passwd passphrase", word) || is_short_password {
         BuiltInPattern::Password
     } else if is_in("secret apikey token", word)
         || (is_key && is_in("api access private secret", before))
@@ -120,7 +125,7 @@ fn secret_word(before: &[u8], word: &[u8], is_variable: bool) -> Option<SecretWo
     } else {
         return None;
     };
-    Some(SecretWord { pattern, is_certain: is_variable || !word.eq_ignore_ascii_case(b"token") })
+    Some(SecretWord { pattern, is_certain: is_variable || !is_in("token pass pwd", word) })
 }
 
 /// `db_passwordProd2` has the words `db`, `password`, `Prod` and `2`. Digits stay with a single letter, as in `S3`.

@@ -116,3 +116,58 @@ fn ids_are_not_cards() {
         assert_eq!(stored(&rules, 1, &line), line);
     }
 }
+
+#[test]
+fn secrets_between_a_command_and_its_option_are_found() {
+    check_random(
+        r#"
+        docker run --name mysql -e DATABASE_URL=mysql://root:«Hunter2x»@db/x -p«abc» img
+        redis-cli -u redis://ann:«Hunter2x»@cache -a «abc»
+        mysql -uroot -e "CREATE USER app IDENTIFIED BY '«Hunter2x»'" -p«abc»
+        mysql -e "CREATE USER app IDENTIFIED BY «Hunter2x»" sshpass redis-cli -a «abc» -p«abc»
+        mysql -h §.§.example --ssl-ca=/§/ca.pem --ssl-cert=/§/cert.pem -u admin -p«abc»
+        mariadb-dump -p«abc» shop; docker run --name mysql -p 80:80 -p3306:3306 img; find /var/lib/mysql -name x -print
+        "#,
+    );
+}
+
+#[test]
+fn words_about_cards_outweigh_words_about_ids() {
+    check_random(
+        r#"
+        {"message":"«4111111111111111» is not a valid card"}
+        {"msg":"«4111111111111111» is not a valid card"}
+        Invalid card in request: «4111111111111111»
+        card declined for user «4111111111111111»
+        {"CCNumber":‹4111111111111111›}
+        {"cardholder":"Ann","no":‹4111111111111111›}
+        {"account":‹4111111111111111›,"exp":"12/29"}
+        pay with «5610591081018250»
+        card declined for user_id=4111111111111111 traceid=4111111111111111
+        "#,
+    );
+}
+
+#[test]
+fn exemptions_are_narrow() {
+    check_random(
+        r#"
+        {"ElevatedPassword":"«x»"} PublicKeySecret=«abc»
+        Cookie: «mstshash=a; session=abc»
+        AZURE_STORAGE_KEY=«abc» S3_KEY=«abc» JWT_SECRET_REFRESH=«abc» API_KEY_BACKEND=«abc» DB_PASSWORD_AUTH=«abc»
+        DB_PASSWORD_CACHE=«abc» db_pass_prod=«abc» github_token_ci=«abc» db_password_owner=«abc»
+        https://«§»:«X»@host/api root:«abc»@/shop root:«abc»@(db:3306)/shop root:«abc»@cloudsql(a:b:c)/shop
+        "#,
+    );
+}
+
+#[test]
+fn texts_that_resemble_secrets_stay() {
+    check_random(
+        r#"
+        ER_DUP_KEY: Can't write; TOKEN_NOT_FOUND: user 7 ISSUE_KEY=AB-1 password_resets_total=3 {"api_key_owner":"ann"}
+        ssh://Administrator@win1 abfss://container2026abcdefgh@acct/a method_signature=§ first_pass_duration=3
+        the host was identified by 'scanner' $script:list=@(1) {"import":"@/views"} unix:@/run/a
+        "#,
+    );
+}

@@ -388,6 +388,8 @@ fn built_in_searches_take_linear_time() {
         "a:b@tcp(",
         "a@tcp(",
         "mysql -",
+        "mysql ",
+        "a:b@(",
         "sshpass -p",
         "identified by ",
         "set password for ",
