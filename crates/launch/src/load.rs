@@ -71,10 +71,11 @@ pub(crate) fn load(
     map_old_settings(&mut tree, schema);
     let runs_all = program.roles.len() > 1
         && tree.get("target").and_then(Node::text).is_none_or(|target| target == "all");
+    let has_all_roles = runs_all || (program.roles.len() > 1 && targets_include_all(&tree));
     derive_all(&mut tree, has_file, runs_all);
     let config_file = arguments.value("config.file").filter(|_| has_file);
     let origin = config_file.map_or(Origin::Default, |name| Origin::WholeFile(name.into()));
-    let unplaced_log = local_state::place(&mut tree, schema, runs_all, origin);
+    let unplaced_log = local_state::place(&mut tree, schema, has_all_roles, origin);
     let serves_grpc = has_file || !runs_all || tree.get("server.grpc_listen_port").is_some();
     let retention_enabled =
         tree.get("compactor.retention_enabled").and_then(Node::text).and_then(switch) == Some(true);
@@ -121,6 +122,12 @@ pub(crate) fn load(
         is_demo: arguments.switch("demo"),
         config_file: config_file.map(str::to_owned),
     })
+}
+
+/// `target: all,compactor`.
+fn targets_include_all(tree: &Tree) -> bool {
+    let targets = tree.get("target").and_then(Node::text).unwrap_or_default();
+    targets.split(',').any(|target| target.trim() == "all")
 }
 
 /// Fills in the settings that follow from others.

@@ -9,7 +9,8 @@
 //! | `/loki/chunks`, if a volume is mounted there or `/loki` is read-only | `/loki/chunks/.local` |
 //! | `/var/lib/loki` | `/var/lib/loki/.local` |
 //!
-//! State that exists already stays where it is.
+//! State that exists already stays where it is. So does a log that the settings place, with a warning if a local store is
+//! on another mount.
 
 use std::path::{Path, PathBuf};
 
@@ -26,16 +27,21 @@ const LOG_FOLDER: &str = "wal";
 const WITHIN_STORE: &str = ".local";
 const REASON: &str = "the absence of common.path_prefix";
 
-/// Derives the directories. Returns the warning for a process with an ingester, if nobody has placed its log.
-pub(crate) fn place(tree: &mut Tree, schema: &Schema, runs_all: bool, origin: Origin) -> Option<Problem> {
+/// Derives the directories. Returns the warning for a process with an ingester, if its log may get lost.
+pub(crate) fn place(
+    tree: &mut Tree,
+    schema: &Schema,
+    has_all_roles: bool,
+    origin: Origin,
+) -> Option<Problem> {
     // Invalid settings are reported when they are read for good.
     let settings = SharedSettings::configure(&mut Blocks::reading_unchecked(&mut Reader::new(schema, tree)));
     if !settings.common.path_prefix.is_empty() {
-        return None;
+        return check_chosen_log(tree, &settings, origin);
     }
     let is_log_chosen = tree.is_set(LOG_KEY);
     // Processes that share a store cannot share a log.
-    let is_alone = runs_all && !(settings.has_seeds() && settings.common.replication_factor > 1);
+    let is_alone = has_all_roles && !(settings.has_seeds() && settings.common.replication_factor > 1);
     let prefix = if is_alone { choose_prefix(&settings) } else { None };
     let prefix = prefix.filter(|prefix| *prefix != resolve(Path::new(".")));
     if let Some(prefix) = &prefix {
@@ -43,10 +49,28 @@ pub(crate) fn place(tree: &mut Tree, schema: &Schema, runs_all: bool, origin: Or
         derive_path_prefix(tree, &prefix.to_string_lossy(), REASON);
     }
     if is_log_chosen {
-        return None;
+        return check_chosen_log(tree, &settings, origin);
     }
     tree.derive(FLUSH_KEY, "true", REASON);
     Some(Problem::new(origin, LOG_KEY, describe_risk(tree, prefix.as_deref())))
+}
+
+/// A file for Loki may have its chunks on a volume, and `ingester.wal.dir: wal` or a prefix in `/tmp`.
+fn check_chosen_log(tree: &mut Tree, settings: &SharedSettings, origin: Origin) -> Option<Problem> {
+    let chosen = Backend::choose(&settings.common.storage, &settings.storage, &settings.schema).ok()?;
+    let store = resolve(chosen.directory()?);
+    let log = log_directory(tree);
+    if mount_of(&log) == mount_of(&store) {
+        return None;
+    }
+    tree.derive(FLUSH_KEY, "true", "a write-ahead log on another mount than the store");
+    let text = format!(
+        "is on another mount than the store in {}: the write-ahead log is in {}. {}",
+        store.display(),
+        log.display(),
+        advise(tree)
+    );
+    Some(Problem::new(origin, LOG_KEY, text))
 }
 
 /// `None` if the store offers no place.
@@ -88,14 +112,24 @@ fn keep_existing_state(tree: &mut Tree) {
     }
 }
 
-fn describe_risk(tree: &Tree, prefix: Option<&Path>) -> String {
-    let log = resolve(Path::new(tree.get(LOG_KEY).and_then(Node::text).unwrap_or(LOG_FOLDER)));
+fn log_directory(tree: &Tree) -> PathBuf {
+    resolve(Path::new(tree.get(LOG_KEY).and_then(Node::text).unwrap_or(LOG_FOLDER)))
+}
+
+fn advise(tree: &Tree) -> String {
     let uploads = tree.get(FLUSH_KEY).and_then(Node::text).and_then(switch) == Some(true);
-    let mut text = format!(
-        "is not set, so the write-ahead log is in {}. Keep that directory, also when a container is replaced: {} it has \
-         the only copy of the newest lines. Set common.path_prefix to a directory on a disk that is kept",
-        log.display(),
+    format!(
+        "Keep that directory, also when a container is replaced: {} it has the only copy of the newest lines",
         if uploads { "each stop uploads all lines, but after a kill" } else { "without replication," },
+    )
+}
+
+fn describe_risk(tree: &Tree, prefix: Option<&Path>) -> String {
+    let log = log_directory(tree);
+    let mut text = format!(
+        "is not set, so the write-ahead log is in {}. {}. Set common.path_prefix to a directory on a disk that is kept",
+        log.display(),
+        advise(tree),
     );
     let other = prefix.map(|prefix| prefix.join(LOG_FOLDER)).filter(|other| *other != log && has_log(other));
     if let Some(other) = other {
@@ -118,13 +152,22 @@ fn resolve(directory: &Path) -> PathBuf {
         .unwrap_or_else(|_| directory.to_owned())
 }
 
-/// Device numbers would miss a bind mount from the same disk. Containers run only on Linux, which has this file.
 fn is_mount_point(directory: &Path) -> bool {
-    let mounts = std::fs::read("/proc/self/mountinfo").unwrap_or_default();
-    let is_there = |mount: &str| {
-        mount.split(' ').nth(4).is_some_and(|point| Path::new(&point.replace("\\040", " ")) == directory)
-    };
-    String::from_utf8_lossy(&mounts).lines().any(is_there)
+    mount_of(directory).is_some_and(|point| point == directory)
+}
+
+/// Returns the mount point of an absolute path, which need not exist yet.
+///
+/// Device numbers would miss a bind mount from the same disk. Containers run only on Linux, which has this file.
+fn mount_of(directory: &Path) -> Option<PathBuf> {
+    let existing = directory.ancestors().find_map(|ancestor| ancestor.canonicalize().ok())?;
+    let mounts = std::fs::read("/proc/self/mountinfo").ok()?;
+    let mounts = String::from_utf8_lossy(&mounts);
+    let points = mounts.lines().filter_map(|mount| mount.split(' ').nth(4));
+    points
+        .map(|point| PathBuf::from(point.replace("\\040", " ")))
+        .filter(|point| existing.starts_with(point))
+        .max_by_key(|point| point.as_os_str().len())
 }
 
 /// A missing directory is created together with the store.

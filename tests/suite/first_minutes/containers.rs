@@ -106,3 +106,22 @@ fn other_state_follows_the_store_and_a_bucket_gets_a_warning() {
     std::fs::create_dir(container.path().join("ruler-wal")).expect("a folder");
     assert!(shown(&local).contains("dir: ruler-wal\n"));
 }
+
+/// `/dev` is a mount of its own. Nothing is written there.
+#[test]
+#[cfg(target_os = "linux")]
+fn a_log_on_another_mount_than_the_store_gets_a_warning() {
+    let volume = folder();
+    let container = folder();
+    for (setting, parts) in [
+        ("ingester: {wal: {dir: /dev/larch}}", ["on another mount", "flush_on_shutdown: true\n"]),
+        ("common: {path_prefix: /dev/larch}", ["on another mount", "flush_on_shutdown: true\n"]),
+        ("target: all,compactor", ["is not set", "path_prefix: VOLUME\n"]),
+    ] {
+        let mut command = command(container.path(), volume.path(), &format!("{}\n{setting}", STORES[0].0));
+        let output = command.args(["-verify-config", "-print-config-stderr"]).output().expect("larch runs");
+        let volume = volume.path().canonicalize().expect("the volume");
+        let text = String::from_utf8_lossy(&output.stderr).replace(&volume.display().to_string(), "VOLUME");
+        assert!(parts.iter().all(|part| text.contains(part)), "{parts:?} in {text}");
+    }
+}
