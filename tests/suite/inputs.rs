@@ -132,3 +132,35 @@ fn a_tenant_can_keep_equal_records_of_different_requests() {
         assert_eq!(server.count(tenant), count, "{tenant}");
     }
 }
+
+#[test]
+fn a_request_that_is_too_large_counts_with_all_its_lines() {
+    let server = Server::start("overrides: {}");
+    let [(path, record), ..] = requests(4_000);
+    assert_eq!(server.call("u", "POST", path, &record.repeat(3)).status, 413);
+    let metrics = server.larch.get("/metrics").body;
+    let discarded = |name: &str| -> f64 {
+        let lines =
+            metrics.lines().filter(|line| line.contains(name) && line.contains("request_body_too_large"));
+        lines.filter_map(|line| line.rsplit(' ').next()?.parse::<f64>().ok()).sum()
+    };
+    assert_eq!(discarded("loki_discarded_samples_total{"), 3.0);
+    assert!(discarded("loki_discarded_bytes_total{") >= 12_000.0);
+}
+
+#[test]
+fn a_push_that_names_a_pipeline_is_stored_with_a_warning() {
+    let server = Server::start("overrides: {}");
+    let answer = server.call("u", "POST", &format!("{BULK}?pipeline=scrub"), "{\"index\":{}}\n{}\n");
+    assert!(answer.header("warning").is_some_and(|text| text.contains("do not run")), "{answer:?}");
+    assert_eq!(server.count("u"), "1");
+}
+
+#[test]
+fn keeping_equal_records_shadows_no_field() {
+    let server = Server::start("overrides: {u: {keep_equal_records: true}}");
+    assert_eq!(server.call("u", "POST", BULK, "{\"index\":{}}\n{\"push_id\":7}\n").status, 200);
+    let query = r#"{service_name=~".+"} | json | push_id="7" | larch_push!="""#;
+    let answer = server.call("u", "GET", &with_query("/loki/api/v1/query_range", [("query", query)]), "");
+    assert!(answer.body.contains("larch_push"), "{answer:?}");
+}

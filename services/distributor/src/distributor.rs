@@ -38,7 +38,7 @@ use crate::metrics::{Account, Metrics, Reason, Volume, show_ingesters};
 use crate::outcome::{PushOutcome, Receipt};
 use crate::oversize::{self, Oversize};
 use crate::push_log::{agent_address, log_push, needs_address};
-use crate::rate::{Demand, RateExceeded, RateLimiter};
+use crate::rate::{Demand, RateLimiter};
 use crate::send::{Origin, SendResult, Sender};
 use crate::settings::DistributorSettings;
 use crate::stamp::Stamps;
@@ -231,7 +231,7 @@ impl Distributor {
         let refusal = match outcome.as_ref().map(|receipt| &receipt.outcome) {
             Ok(PushOutcome::All) => return outcome,
             Ok(PushOutcome::Partly(text) | PushOutcome::Blocked { text, .. }) => text.clone(),
-            Err(error) if is_failure(error) => {
+            Err(error) if error.is_failure() => {
                 if let Some(suppressed) = self.failures.admit(self.env.clock.monotonic()) {
                     warn!(%error, suppressed, "push failed");
                 }
@@ -244,6 +244,8 @@ impl Distributor {
             Err(error) => error.to_string(),
         };
         match &outcome {
+            // Its lines are known, and counted already.
+            Err(PushError::Oversize(_)) => {}
             Err(error) if error.kind() == ErrorKind::TooLarge => {
                 self.count_too_large(tenant, usage, endpoint, error)
             }
@@ -368,10 +370,16 @@ impl Distributor {
             } else {
                 let may_overdraw = task.head.protocol != Protocol::Loki;
                 let demands = demands(&task.compiled.limits, &accepted, may_overdraw);
+                let discard = |reason: Reason, error: &dyn Display| {
+                    self.discard_push(task, &accepted, &accepted_streams, reason, error);
+                };
                 if may_overdraw {
-                    self.check_size(task, &demands, &streams, &accepted_streams)?;
+                    self.check_size(task, &demands, &streams, &accepted_streams)
+                        .inspect_err(|error| discard(Reason::BodyTooLarge, error))?;
                 }
-                self.admit(task, &demands, &accepted, &accepted_streams)?;
+                self.rates
+                    .admit(self.env.clock.monotonic(), &task.tenant, &task.compiled.limits, &demands)
+                    .inspect_err(|error| discard(Reason::RateLimited, error))?;
                 self.spread(task, &mut streams, &accepted_streams);
             }
             let (stamp, levels) = (self.stamps.next(&self.env), levels.into_names());
@@ -406,25 +414,21 @@ impl Distributor {
         Ok(())
     }
 
-    fn admit(
+    /// Counts all rows of a checked push as rejected.
+    fn discard_push(
         &self,
         task: &PushTask,
-        demands: &[Demand],
         accepted: &[AcceptedVolume],
         streams: &[AcceptedStream],
-    ) -> Result<(), RateExceeded> {
-        let limits = &task.compiled.limits;
-        let admitted = self.rates.admit(self.env.clock.monotonic(), &task.tenant, limits, demands);
-        if let Err(error) = &admitted {
-            for accepted in accepted {
-                let account = accepted.account(&task.tenant, &task.head);
-                self.discard(account, Reason::RateLimited, accepted.volume, error);
-            }
-            for stream in streams {
-                task.usage.dropped_stream(&stream.usage, Reason::RateLimited.label());
-            }
+        reason: Reason,
+        error: &dyn Display,
+    ) {
+        for accepted in accepted {
+            self.discard(accepted.account(&task.tenant, &task.head), reason, accepted.volume, error);
         }
-        admitted
+        for stream in streams {
+            task.usage.dropped_stream(&stream.usage, reason.label());
+        }
     }
 
     /// Sets the number of write shards for fast streams.
@@ -470,11 +474,6 @@ impl Distributor {
             self.activity.accepted(&task.tenant, stored);
         }
     }
-}
-
-/// Returns true for errors that operators should look at.
-fn is_failure(error: &PushError) -> bool {
-    error.kind().http() >= 500 && !matches!(error, PushError::Busy | PushError::BodyLate)
 }
 
 /// Returns the bytes for the tenant's rate limit and for each policy with its own limit.

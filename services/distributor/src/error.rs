@@ -86,6 +86,11 @@ pub(crate) const MAX_SHARD_BYTES: usize = 128;
 const MAX_RETRY_SECONDS: u64 = 60;
 
 impl PushError {
+    /// Returns true for errors that operators should look at.
+    pub(crate) fn is_failure(&self) -> bool {
+        self.kind().http() >= 500 && !matches!(self, Self::Busy | Self::BodyLate)
+    }
+
     pub(crate) fn kind(&self) -> ErrorKind {
         match self {
             Self::Busy | Self::InvalidRule(_) | Self::Rules(RuleError::Stopped) => ErrorKind::Unavailable,

@@ -1,7 +1,7 @@
 //! The calls that Elasticsearch's clients make besides their pushes, as far as a success promises nothing false.
 //!
 //! Larch needs no indexes or templates, so all of them exist. A stored line needs no refresh. Lifecycle policies and
-//! ingest pipelines are refused, because their authors rely on them to delete or to change data.
+//! ingest pipelines cannot be created, because their authors rely on them to delete or to change data.
 
 use axum::Router;
 use axum::extract::Path;

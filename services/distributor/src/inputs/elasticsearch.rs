@@ -12,8 +12,8 @@ use axum::middleware::map_response;
 use axum::response::{IntoResponse, Response};
 use axum::routing::post;
 use futures_util::stream;
-use http::header::CONTENT_TYPE;
-use http::{HeaderValue, StatusCode};
+use http::header::{CONTENT_TYPE, WARNING};
+use http::{HeaderValue, StatusCode, Uri};
 use larch_runtime::json;
 use serde_json::{Value, json};
 
@@ -36,6 +36,7 @@ pub(super) fn routes(input: Input) -> Router {
         .route("/elasticsearch/{index}/_bulk", post(bulk).put(bulk))
         .route("/elasticsearch/{index}/{type}", post(document))
         .route("/elasticsearch/{index}/{type}/{id}", post(document).put(document))
+        .layer(map_response(warn_of_pipeline))
         .layer(map_response(name_product))
         .with_state(Arc::new(input))
 }
@@ -43,6 +44,16 @@ pub(super) fn routes(input: Input) -> Router {
 /// The official clients refuse responses without this header.
 async fn name_product(mut response: Response) -> Response {
     response.headers_mut().insert("x-elastic-product", HeaderValue::from_static("Elasticsearch"));
+    response
+}
+
+/// A refusal would lose the documents, because clients do not repeat a request after 400.
+async fn warn_of_pipeline(uri: Uri, mut response: Response) -> Response {
+    if uri.query().unwrap_or_default().split('&').any(|pair| pair.starts_with("pipeline=")) {
+        let text =
+            "299 Larch \"ingest pipelines do not run and documents are stored unchanged: use ingest rules\"";
+        response.headers_mut().insert(WARNING, HeaderValue::from_static(text));
+    }
     response
 }
 

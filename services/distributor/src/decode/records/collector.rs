@@ -18,7 +18,7 @@ const INDEX: &str = "index";
 /// The metadata for Elasticsearch's `_id`. It keeps equal documents with different ids distinct.
 pub(super) const DOCUMENT_ID: &str = "document_id";
 /// The metadata that keeps equal records of different requests distinct.
-pub(super) const PUSH_ID: &str = "push_id";
+pub(super) const PUSH_ID: &str = "larch_push";
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct RecordContext<'c> {
