@@ -3,12 +3,17 @@
 use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::Command;
+use std::sync::mpsc::sync_channel;
+use std::time::Duration;
 
 use larch_testkit::http::{Client, with_query};
 use larch_testkit::process::ServerProcess;
 use larch_tests::{binary, now};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
+
+/// The demo writes a day of lines before its invitation, also on a busy machine.
+const DEADLINE: Duration = Duration::from_secs(180);
 
 /// The demo takes `folder` for the system's temporary directory.
 fn demo(folder: &Path) -> Command {
@@ -61,17 +66,30 @@ fn nothing_follows_the_invitation() {
     let (terminal, output) = std::io::pipe().expect("a pipe");
     let errors = output.try_clone().expect("a second end");
     let mut larch = demo(folder.path()).stdout(output).stderr(errors).spawn().expect("larch starts");
-    let mut lines = BufReader::new(terminal).lines().map_while(Result::ok);
-    let invitation = lines.find(|line| line.starts_with("Open http://localhost:")).expect("an invitation");
-    let port = invitation.split([':', '/']).find_map(|part| part.parse::<u16>().ok()).expect("a port");
-    let query = with_query("/loki/api/v1/query_range", [("query", r#"{env="prod"}"#)]);
-    let answer = Client::new(([127, 0, 0, 1], port).into()).get(&query, &[]);
-    kill_process(Pid::from_child(&larch), Signal::INT).expect("send a signal");
-    // A busy machine may cause warnings.
-    let later: Vec<String> = lines.filter(|line| line.contains("level=info")).collect();
-    assert!(larch.wait().expect("it ends").success());
-    assert_eq!(answer.expect("an answer").status, 200);
-    assert!(later.is_empty(), "{later:#?}");
+    let pid = Pid::from_child(&larch);
+    std::thread::scope(|scope| {
+        // A panic drops the sender. Both that and the deadline kill the child, which ends its output.
+        let (finished, awaited) = sync_channel(1);
+        let watchdog = scope.spawn(move || {
+            if awaited.recv_timeout(DEADLINE).is_err() {
+                larch.kill().expect("kill larch");
+            }
+            larch.wait().expect("it ends")
+        });
+        let mut lines = BufReader::new(terminal).lines().map_while(Result::ok);
+        let invitation =
+            lines.find(|line| line.starts_with("Open http://localhost:")).expect("an invitation");
+        let port = invitation.split([':', '/']).find_map(|part| part.parse::<u16>().ok()).expect("a port");
+        let query = with_query("/loki/api/v1/query_range", [("query", r#"{env="prod"}"#)]);
+        let answer = Client::new(([127, 0, 0, 1], port).into()).get(&query, &[]);
+        kill_process(pid, Signal::INT).expect("send a signal");
+        // A busy machine may cause warnings.
+        let later: Vec<String> = lines.filter(|line| line.contains("level=info")).collect();
+        finished.send(()).expect("larch ends before the deadline");
+        assert!(watchdog.join().expect("a status").success());
+        assert_eq!(answer.expect("an answer").status, 200);
+        assert!(later.is_empty(), "{later:#?}");
+    });
 }
 
 #[test]
