@@ -99,6 +99,10 @@ fn sql_without_its_engine_names_the_command_that_builds_it() {
     let server = TestServer::start(&format!("{SETTINGS}sql: {{binary: ./missing/larch-sql}}\n"));
     let answer = server.ask(&Case { target: &format!("{SQL}?query=SELECT 1"), ..GET });
     assert_eq!((answer.status, answer.header("content-type")), (501, Some(TEXT)), "{answer:?}");
+    assert!(
+        answer.body.contains("cargo install --locked --path services/sql --features engine"),
+        "{answer:?}"
+    );
     assert!(answer.body.contains("cargo build --release -p larch-sql --features engine"), "{answer:?}");
     server.larch.stop();
 }

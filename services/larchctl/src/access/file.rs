@@ -79,7 +79,7 @@ fn init(path: &Path) -> Result<(), Failure> {
         "Wrote {path}. Keep the admin key: the file has only its hash. Next:
   larch -access.file={path}    # add -server.http-listen-address=0.0.0.0 for other machines
   export LARCH_TOKEN=KEY
-  larchctl key create --tenant shop --role read,write"
+  larchctl key create --tenant fake --role read,write    # fake is the tenant of a server that has only one"
     ));
     Ok(())
 }

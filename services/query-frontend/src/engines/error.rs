@@ -8,7 +8,8 @@ pub(crate) enum SqlError {
     /// Its status is 501.
     #[error(
         "SQL needs the program larch-sql, which is neither beside this server's binary nor at sql.binary; the image and \
-         the release archives have it, or build it with `cargo build --release -p larch-sql --features engine`"
+         the release archives have it, or run `cargo install --locked --path services/sql --features engine` for an \
+         installed server, or `cargo build --release -p larch-sql --features engine` for one that `cargo run` starts"
     )]
     NotInstalled,
     #[error("cannot start larch-sql: {0}")]
