@@ -4,11 +4,11 @@
 //! name=web-1 kind=Pod sourcehost=node-1 reason=BackOff type=Warning count=3 msg="Back-off pulling image"
 //! ```
 
-use k8s_openapi::api::core::v1::Event;
 use larch_types::{Timestamp, quoted};
 use serde_json::{Map, Value};
 use xxhash_rust::xxh3::xxh3_64;
 
+use super::event::Event;
 use super::settings::LogFormat;
 
 const NANOS_PER_SECOND: u64 = 1_000_000_000;

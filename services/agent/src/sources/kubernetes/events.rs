@@ -6,12 +6,12 @@ use std::fmt::Debug;
 
 use futures_util::StreamExt;
 use k8s_openapi::NamespaceResourceScope;
-use k8s_openapi::api::core::v1::Event;
 use kube::runtime::{WatchStreamExt, watcher};
 use kube::{Api, Client, Resource};
 use larch_types::Span;
 use serde::de::DeserializeOwned;
 
+use super::event::Event;
 use super::event_line::{line, timestamp};
 use super::pod::Pod;
 use super::settings::{EventSettings, each_or_all};

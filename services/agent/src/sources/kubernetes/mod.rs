@@ -1,7 +1,9 @@
 //! Finds the log files of the pods on this node, and their labels. Also reads the events of the cluster.
 
+mod event;
 mod event_line;
 mod events;
+mod fields;
 mod folders;
 mod pod;
 mod settings;

@@ -3,13 +3,15 @@
 use std::borrow::Cow;
 
 use k8s_openapi::NamespaceResourceScope;
-use k8s_openapi::api::core::v1::{Event, EventSource, ObjectReference};
+use k8s_openapi::api::core::v1::{EventSource, ObjectReference};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::Resource;
 use kube::api::ObjectMeta;
 use larch_relabel::Relabeling;
 use serde::Deserialize;
 
+use super::event::Event;
+use super::fields::{read_metadata, read_time};
 use crate::intake::LabelMap;
 use crate::sources::lines::{OVERHEAD_BYTES, label_name, set};
 
@@ -34,6 +36,7 @@ const PORT_LABELS: [&str; 4] = [
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
 pub(super) struct Pod {
+    #[serde(deserialize_with = "read_metadata")]
     pub(super) metadata: ObjectMeta,
     spec: PodSpec,
     status: PodStatus,
@@ -106,6 +109,7 @@ struct ContainerState {
 #[serde(default, rename_all = "camelCase")]
 struct Termination {
     reason: String,
+    #[serde(deserialize_with = "read_time")]
     finished_at: Option<Time>,
 }
 
