@@ -13,6 +13,7 @@ use futures_util::{StreamExt, stream};
 use larch_runtime::Env;
 use larch_testkit::process::ServerProcess;
 use serde_json::{Value, json};
+use tokio::task::block_in_place;
 
 use crate::surroundings::{Recorder, agent, serve_kubernetes};
 
@@ -95,4 +96,48 @@ async fn each_count_is_a_row_that_is_the_same_after_a_restart() {
     assert!(collect(folder.path(), 7).await.is_subset(&rows), "with its ledger");
     std::fs::remove_dir_all(folder.path().join("state")).unwrap();
     assert_eq!(collect(folder.path(), 7).await, rows, "without it");
+}
+
+/// Kubernetes accepts this time from anybody who may write an object, but its usual Rust type ends a day earlier.
+const LAST_SECOND: &str = "9999-12-31T23:59:59Z";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_time_out_of_range_hides_no_event_and_no_pod() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut event = failed_pull("web-1.7", 1);
+    event["firstTimestamp"] = LAST_SECOND.into();
+    event["lastTimestamp"] = LAST_SECOND.into();
+    event["eventTime"] = "3000-01-01T00:00:00.000000Z".into();
+    event["metadata"]["creationTimestamp"] = "2026-03-04T05:06:07Z".into();
+    let mut pod = killed_pod("state", &Env::system().clock.now().to_string());
+    for object in [&mut event, &mut pod] {
+        object["metadata"]["managedFields"] = json!([{"time": LAST_SECOND}]);
+    }
+    let api = Router::new()
+        .route("/api/v1/events", resource(&[event], &[]))
+        .route("/api/v1/pods", resource(&[pod], &[]));
+    serve_kubernetes(folder.path(), api).await;
+    let rows = collect(folder.path(), 2).await;
+    for text in ["2026-03-04T05:06:07.000000007Z", "OOMKilled"] {
+        assert!(rows.iter().any(|row| row.contains(text)), "{text}: {rows:?}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_list_that_cannot_be_read_stays_out_of_the_log() {
+    let folder = tempfile::tempdir().unwrap();
+    let container = json!({"env": [{"name": "PASSWORD", "value": "private"}], "ports": 1});
+    let pods = resource(&[json!({"spec": {"containers": [container]}})], &[]);
+    let api = Router::new().route("/api/v1/events", resource(&[], &[])).route("/api/v1/pods", pods);
+    serve_kubernetes(folder.path(), api).await;
+    for flag in ["--kubernetes", "--kubernetes-events"] {
+        let mut command = agent(folder.path());
+        command.args([flag, "--url", "127.0.0.1:1"]);
+        let process = ServerProcess::start(command);
+        block_in_place(|| {
+            process.get_until("/targets?format=json", |page| page.body.contains("expected a sequence"))
+        });
+        let log = process.stop().1.join("\n");
+        assert!(log.contains("the Kubernetes API fails") && !log.contains("private"), "{log}");
+    }
 }

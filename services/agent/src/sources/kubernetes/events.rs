@@ -6,7 +6,7 @@ use std::fmt::Debug;
 
 use futures_util::StreamExt;
 use k8s_openapi::NamespaceResourceScope;
-use kube::runtime::{WatchStreamExt, watcher};
+use kube::runtime::watcher;
 use kube::{Api, Client, Resource};
 use larch_types::Span;
 use serde::de::DeserializeOwned;
@@ -15,12 +15,13 @@ use super::event::Event;
 use super::event_line::{line, timestamp};
 use super::pod::Pod;
 use super::settings::{EventSettings, each_or_all};
-use super::watch::describe;
+use super::watch::{describe, watch_in_chunks};
 use crate::intake::{Entry, Job, Stopped, TargetKind};
 use crate::sources::lines::{Streams, errors, report, set, to_line};
 
-/// Objects in a page of a list, and in one sync. A pod takes about 10 KB.
-const OBJECTS_AT_ONCE: u32 = 100;
+/// Objects in a page of a list, and in one sync. A page is in memory twice, each object can have 1.5 MB, and the chart allows
+/// 256 MiB.
+const OBJECTS_AT_ONCE: u32 = 25;
 
 /// A pod's status can name a kill for months. Kubernetes keeps its own events for an hour.
 const MAX_KILL_AGE: Span = Span::from_hours(1);
@@ -72,9 +73,8 @@ impl EventWatch {
         };
         let target = self.job.target(TargetKind::Events, &name);
         let feed = self.job.feed(&name);
-        let changes =
-            watcher::watcher(api, watcher::Config::default().page_size(OBJECTS_AT_ONCE)).default_backoff();
-        let mut changes = changes.ready_chunks(OBJECTS_AT_ONCE as usize).boxed();
+        let config = watcher::Config::default().page_size(OBJECTS_AT_ONCE);
+        let mut changes = watch_in_chunks(api, config, OBJECTS_AT_ONCE as usize);
         let mut streams = Streams::default();
         while let Some(chunk) = changes.next().await {
             let mut events = Vec::new();

@@ -4,14 +4,17 @@
 //! lines survive even if the kubelet deletes the file before the API answers.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::fmt::Debug;
 use std::time::Duration;
 
 use futures_util::StreamExt;
-use kube::Api;
+use futures_util::stream::{BoxStream, poll_fn};
 use kube::runtime::WatchStreamExt;
 use kube::runtime::watcher::{self, Event};
+use kube::{Api, Resource};
+use serde::de::DeserializeOwned;
 use tokio::time::{Instant, timeout};
-use tracing::warn;
+use tracing::{Dispatch, dispatcher, warn};
 
 use super::pod::{MAX_POD_BYTES, Pod};
 use crate::intake::{Discovered, Job, LabelMap, Stopped, TargetKind};
@@ -53,8 +56,7 @@ impl Watch {
     pub(super) async fn run(self, job: Job) -> Result<(), Stopped> {
         let (target, mut discovery) =
             (job.target(TargetKind::Discovery, &self.name), job.discovery(&self.name));
-        let events = watcher::watcher(self.api.clone(), self.config.clone()).default_backoff();
-        let mut events = events.ready_chunks(EVENTS_AT_ONCE).boxed();
+        let mut events = watch_in_chunks(self.api.clone(), self.config.clone(), EVENTS_AT_ONCE);
         let (mut pods, mut published, mut is_current) = (Pods::default(), None, false);
         loop {
             let held = Vec::from_iter((!self.has_selectors || !is_current).then(|| self.held.clone()));
@@ -133,6 +135,23 @@ impl Pods {
         let deleted = self.deleted.iter().map(|(_, _, targets)| targets);
         self.present.values().chain(deleted).flatten().cloned().collect()
     }
+}
+
+/// Lists and then watches for ever. A chunk has the changes that have already arrived, up to `max_changes`.
+pub(super) fn watch_in_chunks<K>(
+    api: Api<K>,
+    config: watcher::Config,
+    max_changes: usize,
+) -> BoxStream<'static, Vec<watcher::Result<Event<K>>>>
+where
+    K: Resource + Clone + Debug + DeserializeOwned + Send + 'static,
+{
+    let mut changes = watcher::watcher(api, config).default_backoff().boxed();
+    // The client would log a whole answer that it cannot read, with the environment of each pod. Callers report the errors.
+    let silent = poll_fn(move |context| {
+        dispatcher::with_default(&Dispatch::none(), || changes.poll_next_unpin(context))
+    });
+    silent.ready_chunks(max_changes).boxed()
 }
 
 /// Explains the failure of a watch of `resource`, such as `pods`.
