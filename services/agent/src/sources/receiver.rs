@@ -25,6 +25,9 @@ const STORE_TIMEOUT: Duration = Duration::from_secs(8);
 /// OpenTelemetry Collector has 8,192 records, which leaves 30 pairs for each.
 const MAX_ELEMENTS: u32 = 1 << 18;
 
+/// A stream takes about 2 KB on its way to a client, so it counts as this many elements.
+const ELEMENTS_PER_STREAM: u32 = 16;
+
 /// The texts of all labels, lines and metadata, which must fit into one record of the ledger. OTLP repeats the attributes of a
 /// resource for each record, and U+FFFD has three bytes.
 const MAX_TEXT_BYTES: usize = 3 * MAX_BODY_BYTES;
@@ -95,7 +98,7 @@ impl Receiver {
         for pushed in streams {
             let mut labels = label_map(pushed.labels)?;
             let bytes: usize = labels.iter().map(|(name, value)| name.len() + value.len()).sum();
-            elements.take(labels.len() as u32)?;
+            elements.take(ELEMENTS_PER_STREAM + labels.len() as u32)?;
             room = room.checked_sub(bytes).ok_or(Refusal::TooLarge)?;
             label_bytes += bytes + labels.len() * OVERHEAD_BYTES;
             labels.remove(TENANT_LABEL);

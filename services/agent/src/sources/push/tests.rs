@@ -86,6 +86,7 @@ async fn hostile_bodies_are_refused_whole() {
     let harness = receiver("").await;
     let many_entries = field(1, &[field(1, b"{}"), [18, 0].repeat(300_000)].concat());
     let many_values = format!(r#"{{"streams":[{{"values":[{}["1",""]]}}]}}"#, r#"["1",""],"#.repeat(300_000));
+    let many_streams = field(1, &[field(1, b"{}"), field(2, b"")].concat()).repeat(20_000);
     for (path, headers, body, status) in [
         (RAW, &[GZIP][..], gzip(&[b'a'; 1 << 20]).repeat(1000), 413),
         (RAW, &[], vec![b'a'; MAX_BODY_BYTES + 1], 413),
@@ -94,6 +95,7 @@ async fn hostile_bodies_are_refused_whole() {
         // No snappy block of six bytes has 2 GiB.
         (PUSH, &[], vec![0xff, 0xff, 0xff, 0xff, 0x07, 0], 400),
         (PUSH, &[], snappy(&many_entries), 413),
+        (PUSH, &[], snappy(&many_streams), 413),
         (PUSH, &[JSON], many_values.into(), 413),
         (PUSH, &[], JSON_BODY.into(), 400),
         (PUSH, &[], snappy(&protobuf()[..20]), 400),
