@@ -115,8 +115,7 @@ fn coalesce(alternatives: &[Expr]) -> Option<Json> {
                 Json::Number(number) => number.to_string(),
                 _ => return None,
             };
-            let is_one_variable =
-                default.starts_with("${") && default.ends_with('}') && !default.contains("}$");
+            let is_one_variable = default.starts_with("${") && !default.trim_end_matches('}').contains('}');
             (is_one_variable || !default.contains('}')).then(|| format!("${{{name}:-{default}}}").into())
         }
         None if [json!(null), json!(""), json!(0), json!(false), json!([]), json!({})].contains(&value) => {

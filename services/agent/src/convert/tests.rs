@@ -43,6 +43,12 @@ fn names_everything_that_it_leaves_out() {
         (process("stage.geoip { source = \"ip\" }"), "stage.geoip has no equivalent"),
         (process("stage.cri { other = 1 }"), "`other` of stage.cri has no equivalent"),
         (process("stage.cri { max_partial_lines = 2 * a.b[0].c }"), "`max_partial_lines` is computed"),
+        (
+            process(
+                r#"stage.cri { max_partial_lines = coalesce(sys.env("A"), sys.env("B") + "-" + sys.env("C")) }"#,
+            ),
+            "`max_partial_lines` is computed",
+        ),
         (beside(r#"prometheus.scrape "s" { targets = [] }"#), "prometheus.scrape.s is not about logs"),
         (beside(&otlp("", "")), "otelcol.receiver.otlp.o is not about logs"),
         (beside(&otlp("logs = [otelcol.exporter.loki.l.input] traces = []", exporter)), "receives only logs"),
