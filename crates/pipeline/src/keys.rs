@@ -30,7 +30,11 @@ impl<'a> Keys<'a> {
 
     /// Checks that this is a mapping, and warns of other keys. Promtail ignores them, so many working files have one.
     pub(crate) fn allow(&self, known: &[&str]) -> Result<(), Problem> {
-        for (_, unknown) in self.entries()?.into_iter().filter(|(key, _)| !known.contains(key)) {
+        for (key, unknown) in self.entries()?.into_iter().filter(|(key, _)| !known.contains(key)) {
+            // Promtail obeys keys in any case. Without one, a stage such as `drop` would match more lines.
+            if let Some(meant) = known.iter().find(|name| name.eq_ignore_ascii_case(key)) {
+                return Err(unknown.problem(format!("unknown key; write it as `{meant}`")));
+            }
             self.warnings.borrow_mut().push(unknown.problem(match known {
                 [] => "unknown key, which is ignored; this stage has none".to_owned(),
                 _ => format!("unknown key, which is ignored; use one of {}", known.join(", ")),

@@ -18,6 +18,14 @@ fn an_error_has_its_line_and_path() {
 }
 
 #[test]
+fn a_key_in_another_case_is_not_stray() {
+    assert_eq!(
+        problem("- drop: {source: level, Value: debug}"),
+        "agent.yaml:1: pipeline_stages.0.drop.Value: unknown key; write it as `value`"
+    );
+}
+
+#[test]
 fn stray_keys_only_warn() {
     let stages = parse_yaml("agent.yaml", "- docker: {a: b}\n- regex: {expression: x, sorce: y}").unwrap();
     let pipeline = Pipeline::new(Some(&stages), Options::default(), &Arc::default()).unwrap();
