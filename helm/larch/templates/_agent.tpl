@@ -39,6 +39,11 @@ matchExpressions: [{ key: app.kubernetes.io/name, operator: In, values: [larch-a
 {{ .Values.agent.tenant | default (.Values.tenants | ternary "kubernetes" "") }}
 {{- end }}
 
+{{/* Without a tenant of their own, the agents write to that of requests without a header. */}}
+{{- define "larch.agentTenantOrDefault" -}}
+{{ include "larch.agentTenant" . | default .Values.config.no_auth_tenant | default "fake" }}
+{{- end }}
+
 {{/* The agent's configuration file. */}}
 {{- define "larch.agentConfig" -}}
 {{- $agent := .Values.agent -}}
@@ -58,6 +63,13 @@ matchExpressions: [{ key: app.kubernetes.io/name, operator: In, values: [larch-a
 {{- $config := mergeOverwrite (dict "server" $server "clients" (list $client)) (deepCopy ($agent.config | default dict)) -}}
 {{- if $agent.otlp -}}
 {{- $job := dict "job_name" "otlp" "otlp" (dict "listen_address" "0.0.0.0") -}}
+{{- /* The agent maps the attributes, so the servers' rules, which may drop private ones, never see them. */}}
+{{- $limits := get (.Values.overrides | default dict) (include "larch.agentTenantOrDefault" .) -}}
+{{- $mapping := dict -}}
+{{- range list .Values.config.limits_config $limits -}}
+{{- $mapping = mergeOverwrite $mapping (get (. | default dict) "otlp_config" | default dict | deepCopy) -}}
+{{- end -}}
+{{- with $mapping }}{{ $_ := set $job.otlp "otlp_config" . }}{{ end -}}
 {{- $_ := set $config "scrape_configs" (append ($config.scrape_configs | default list) $job) -}}
 {{- end -}}
 {{ toYaml $config }}
@@ -149,7 +161,7 @@ A Job gives the agents a key that may only write. They keep their lines until it
 
 THE AGENTS STILL NEED A KEY. They keep their lines until you run this, with the address of Larch and an admin's key:
 
-  key=$(larchctl key create --name agent --role write --tenant {{ include "larch.agentTenant" . | default "fake" }})
+  key=$(larchctl key create --name agent --role write --tenant {{ include "larch.agentTenantOrDefault" . }})
   kubectl -n {{ $namespace }} patch secret {{ $secret }} -p '{"stringData":{"agent-key":"'$key'"}}'
 {{- end }}
 {{- end }}

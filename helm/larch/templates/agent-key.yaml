@@ -4,7 +4,7 @@ alone. The Job is no hook, so that it also runs after `kubectl apply`.
 */}}
 {{- if include "larch.createsAgentKey" . }}
 {{- $name := include "larch.agentSecret" . }}
-{{- $tenant := include "larch.agentTenant" . | default .Values.config.no_auth_tenant | default "fake" | toString }}
+{{- $tenant := include "larch.agentTenantOrDefault" . }}
 {{- $address := printf "%s://%s:3100" (include "larch.toolScheme" .) (include "larch.name" .) }}
 {{- $key := include "larch.toolKey" (list . "admin-key") | fromYaml }}
 {{- $container := dict "name" "agent-key" "command" (list "larchctl" "agent-key" .Release.Namespace $name $tenant "--addr" $address) }}

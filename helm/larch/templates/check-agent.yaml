@@ -3,6 +3,9 @@
 {{- if not (and (include "larch.hasAgent" .) (or .Values.agent.url (dig "clients" "" (.Values.agent.config | default dict)))) }}
 {{- fail "\n\nThe mode agent needs agent.enabled=true, and the address of a Larch in agent.url." }}
 {{- end }}
+{{- if and (include "larch.accessSecret" .) (not .Values.agent.secret) }}
+{{- fail "\n\naccess.secret has no effect in the mode agent. Remove it, and set agent.secret to the Secret with the entry agent-key." }}
+{{- end }}
 {{- range (include "larch.existing" (list . "apps/v1" "StatefulSet") | fromJson).items }}
 {{- fail (printf "\n\nThe mode agent would delete the StatefulSet %s. Install the agent as a release of its own." .metadata.name) }}
 {{- end }}

@@ -45,6 +45,8 @@ spec:
       labels: {{- merge dict $select .Values.podLabels (include "larch.labels" . | fromYaml) | toYaml | nindent 8 }}
     {{- /* The agents tolerate all taints, which would keep this pod on a dead node. */}}
     {{- $place := pick (.Values.pod | default dict) "nodeSelector" "tolerations" "priorityClassName" }}
-    {{- $place = merge (deepCopy $place) (pick (.Values.agent.pod | default dict) "nodeSelector" | deepCopy) }}
+    {{- /* It needs the same image, and the same way to the servers. */}}
+    {{- $shared := pick (.Values.agent.pod | default dict) "nodeSelector" "imagePullSecrets" "hostAliases" "dnsConfig" "dnsPolicy" }}
+    {{- $place = merge (deepCopy $place) (deepCopy $shared) }}
     spec: {{- mergeOverwrite (include "larch.agentPod" (list . "events") | fromYaml) $place | toYaml | nindent 6 }}
 {{- end }}

@@ -30,7 +30,7 @@ const WITHOUT_ACCESS: &[(&str, &str)] = &[
     ("network.yaml", "!path: /larch/api/v1/keys"),
 ];
 
-const CASES: [Case; 10] = [
+const CASES: [Case; 12] = [
     Case { arguments: &[], texts: WITHOUT_ACCESS },
     // `--reuse-values` keeps the defaults of the chart that was installed.
     Case { arguments: &["--set=access=null"], texts: WITHOUT_ACCESS },
@@ -97,6 +97,19 @@ const CASES: [Case; 10] = [
     Case {
         arguments: &[SECRET, "--set=agent.secret=own"],
         texts: &[("agent.yaml", "secretName: own"), ("events.yaml", "secretName: own")],
+    },
+    // Attributes that the servers would drop must not get past them through the agent.
+    Case {
+        arguments: &[
+            "--set=agent.otlp=true,agent.tenant=nodes",
+            r#"--set-json=config.limits_config.otlp_config.log_attributes=[{"action":"drop","regex":"token"}]"#,
+            r#"--set-json=overrides.nodes.otlp_config.scope_attributes=[{"action":"drop","regex":"user"}]"#,
+        ],
+        texts: &[("agent.yaml", "regex: token"), ("agent.yaml", "regex: user")],
+    },
+    Case {
+        arguments: &["--set=agent.pod.imagePullSecrets[0].name=registry"],
+        texts: &[("events.yaml", "imagePullSecrets: - name: registry"), ("events.yaml", "!tolerations")],
     },
     Case {
         arguments: &[EVERY_VALUE, "--set=replicas=1"],

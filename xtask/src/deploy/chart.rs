@@ -25,7 +25,7 @@ const AGENT_ALONE: &str = "--set=mode=agent,agent.url=https://logs.example.com/,
 pub(super) const WITH_OPERATOR: &str = "--api-versions=monitoring.coreos.com/v1";
 
 /// Values that the chart must refuse, and a part of its message. All but the first two come on top of values-dev.yaml.
-const REFUSED: [(&str, &str); 53] = [
+const REFUSED: [(&str, &str); 54] = [
     ("mode=cluster", "storage.s3.bucket is empty"),
     ("replicas=3", "storage.s3.bucket is empty"),
     ("roles.ingester.scale.min=3,roles.ingester.scale.max=5", "roles.ingester.scale"),
@@ -74,6 +74,7 @@ const REFUSED: [(&str, &str); 53] = [
     ("access.secret=a,access.oidc.isuer=https://a", "isuer"),
     ("access.secret=a,config.access.audit.directory=/audit", "cannot write"),
     ("mode=agent", "the address of a Larch in agent.url"),
+    ("mode=agent,agent.url=https://a,access.secret=a", "set agent.secret"),
     ("agent.url=https://a", "set mode=agent"),
     ("agent.pods=false", "nothing to read"),
     ("agent.config.server.http_listen_port=80", "port 9080"),
