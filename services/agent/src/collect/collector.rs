@@ -116,7 +116,10 @@ impl Collector {
             outlets.push(Outlet::new(key, outbox, &limits, &metrics.clients, moment.now));
         }
         let mut lanes = Vec::new();
-        for job in setup.jobs.into_iter().map(Arc::new) {
+        for mut job in setup.jobs {
+            // After an earlier run, an unknown file has appeared since, and all its lines are new.
+            job.tails_from_end &= book.since.is_none();
+            let job = Arc::new(job);
             for (client, outlet) in outlets.iter().enumerate() {
                 let (job, client_key, claims) = (Arc::clone(&job), outlet.key.clone(), Claims::default());
                 let (disk, board, metrics, inspector) =

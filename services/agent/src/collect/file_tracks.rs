@@ -307,8 +307,7 @@ fn assign_files(
         tracks[index].tail.admission = Admission::Only(identity);
         tracks[index].poll(moment, Duration::ZERO, outlet);
     }
-    // If the ledger knows the job, a new file has appeared since, and all its lines are new.
-    let starts_at_end = lane.job.tails_from_end && is_first_scan && known.is_empty();
+    let starts_at_end = lane.job.tails_from_end && is_first_scan;
     for (path, access) in sorting.new {
         let mut track = new_track(lane, path, origin, starts_at_end, moment);
         track.set_access(access);

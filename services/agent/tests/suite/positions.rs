@@ -140,3 +140,15 @@ async fn tail_from_end_skips_only_the_lines_from_before_the_first_start() {
     write(folder, "logs/new.log", "g\n");
     assert_eq!(send(folder).await, ["unfinished line", "f", "g"]);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn tail_from_end_reads_the_first_file_whole_if_it_appears_later() {
+    let temporary = tempfile::tempdir().unwrap();
+    let folder = temporary.path();
+    write(folder, "logs/other.txt", "a\n");
+    prepare(folder, "*.log", "  tail_from_end: true", &[]);
+    assert_eq!(send(folder).await, [""; 0]);
+
+    write(folder, "logs/app.log", "b\n");
+    assert_eq!(send(folder).await, ["b"]);
+}
