@@ -114,6 +114,7 @@ mod tests {
             ("app.log.1 app.log.2.xz app.log-20260304 app.log-1772600767 app.log.gz", "app.log", Some(true)),
             ("app-2026-03-04T05-06-07.000.log app.log.20260304-050607.gz", "app.log", Some(true)),
             ("app-1.log app.1.log.gz app.log-04-03-2026", "app.log", Some(false)),
+            ("app-123456789012.log", "app.log", Some(false)),
             ("app.log app.log.tmp app.1.txt", "app.log", None),
             ("web-2 web_2 web-2.1 web-2-20260304 web-192.168.100.101", "web", Some(false)),
             ("web-1.2", "web-1", Some(true)),

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::rotations::go_down;
 use super::{FILES, LOG, Scene, check, check_seeds};
 
-const MISSING: &str = "larch_agent_missing_files_total";
+pub(super) const MISSING: &str = "larch_agent_missing_files_total";
 
 fn with_directory(pattern: &str, directory: &str) -> String {
     format!("{}    rotated_directories: ['{directory}']", FILES.replace("*.log", pattern))
@@ -203,5 +203,109 @@ fn late_lines_are_compressed_while_the_agent_is_down() {
         go_down(scene).await;
         scene.disk.compress_with("gzip", "/log/app.log.1", "/log/app.log.2.gz");
         scene.start().await;
+    });
+}
+
+#[test]
+fn an_archive_that_expands_without_bound_is_reported_and_decoded_once() {
+    check_seeds(0, FILES, async |scene| {
+        scene.write(LOG, 5);
+        scene.wait(2000).await;
+        let frame = zstd::encode_all(&vec![0; 1 << 20][..], 1).unwrap();
+        scene.disk.append("/log/app.log.1.zst", frame.repeat(100));
+        scene.write(LOG, 1);
+        scene.wait(3000).await;
+        assert_eq!(scene.metric(MISSING), 1);
+        // Another attempt would now fail the whole search.
+        scene.disk.state.lock().errors.insert("/log/app.log.1.zst".into(), rustix::io::Errno::MFILE);
+        scene.disk.rename(LOG, "/log/app.log.2");
+        scene.write(LOG, 5);
+        scene.write("/log/other.log", 5);
+    });
+}
+
+#[test]
+fn hundreds_of_archives_are_read_once() {
+    check_seeds(0, &FILES.replace("*.log", "app.log*"), async |scene| {
+        scene.write(LOG, 1);
+        scene.wait(2000).await;
+        for number in 1..200 {
+            let path = format!("{LOG}.{number}");
+            scene.write(&path, 1);
+            scene.disk.append(&format!("{path}.gz"), scene.disk.gzipped(&path));
+            if number % 2 == 0 {
+                scene.disk.remove(&path);
+            }
+        }
+        scene.write(LOG, 1);
+    });
+}
+
+#[test]
+fn rotations_of_an_empty_file_that_expire_while_the_agent_is_down_are_reported() {
+    for mode in ["create", "compress", "copytruncate"] {
+        check_seeds(0, FILES, async |scene| {
+            scene.write(LOG, 0);
+            scene.settle().await;
+            go_down(scene).await;
+            for _ in 0..3 {
+                // Only one rotated file is kept.
+                scene.expected.clear();
+                scene.disk.remove("/log/app.log.1");
+                scene.disk.remove("/log/app.log.1.gz");
+                scene.write(LOG, 5);
+                match mode {
+                    "create" => scene.disk.rename(LOG, "/log/app.log.1"),
+                    "compress" => scene.disk.compress_with("gzip", LOG, "/log/app.log.1.gz"),
+                    _ => scene.disk.copy(LOG),
+                }
+                scene.disk.truncate(LOG);
+                scene.wait(1000).await;
+            }
+            scene.start().await;
+            scene.settle().await;
+            assert_eq!(scene.metric(MISSING), 1, "{mode}");
+        });
+    }
+}
+
+#[test]
+fn an_older_archive_shows_that_no_rotation_of_an_empty_file_has_expired() {
+    check_seeds(0, FILES, async |scene| {
+        scene.disk.append("/log/old", "sent before\n");
+        scene.disk.compress_with("gzip", "/log/old", "/log/app.log.2.gz");
+        go_down(scene).await;
+        scene.wait(600_000).await;
+        scene.start().await;
+        scene.wait(600_000).await;
+        scene.write(LOG, 0);
+        scene.settle().await;
+        go_down(scene).await;
+        scene.write(LOG, 5);
+        scene.disk.compress_with("gzip", LOG, "/log/app.log.1.gz");
+        scene.disk.append(LOG, "");
+        scene.start().await;
+        scene.settle().await;
+        assert_eq!(scene.metric(MISSING), 0);
+    });
+}
+
+#[test]
+fn a_restart_that_closes_a_compressed_and_deleted_file_is_reported() {
+    check_seeds(0, FILES, async |scene| {
+        scene.write(LOG, 5);
+        let write = scene.disk.writer(LOG);
+        scene.wait(2000).await;
+        scene.disk.compress_with("gzip", LOG, "/log/app.log.1.gz");
+        scene.write(LOG, 5);
+        scene.wait(3000).await;
+        assert_eq!(scene.metric(MISSING), 0);
+        for _ in 0..2 {
+            scene.stop().await;
+            scene.start().await;
+            write("late\n");
+            scene.settle().await;
+            assert_eq!(scene.metric(MISSING), 1);
+        }
     });
 }

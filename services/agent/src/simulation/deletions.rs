@@ -154,3 +154,21 @@ fn a_rest_that_is_not_saved_or_is_damaged_is_reported() {
         });
     }
 }
+
+#[test]
+fn a_saved_rest_is_removed_once_it_is_delivered() {
+    check_seeds(0, FILES, async |scene| {
+        scene.server.refuse_all(503);
+        scene.write(LOG, 100);
+        pause(scene, 2).await;
+        scene.disk.remove(LOG);
+        pause(scene, 3).await;
+        go_down(scene).await;
+        assert_eq!(scene.saved.list().unwrap().len(), 1);
+        scene.server.accept_all();
+        scene.start().await;
+        pause(scene, 20).await;
+        assert_eq!(scene.saved.list().unwrap(), []);
+        assert_eq!(scene.metric("larch_agent_saved_bytes"), 0);
+    });
+}

@@ -1,7 +1,9 @@
 //! Files whose names look rotated but are not, and rotated files whose names do not look so.
 
+use super::archives::MISSING;
 use super::rotations::go_down;
-use super::{FILES, LOG, Scene, check};
+use super::{FILES, LOG, Scene, check, check_seeds};
+use crate::collect::Phase;
 
 /// Frees the name `app.1.log`, as logrotate's `extension .log` does.
 fn shift(scene: &Scene) {
@@ -123,5 +125,76 @@ fn files_keep_the_extension_and_are_compressed_at_once() {
             scene.write(LOG, 5);
         }
         scene.start().await;
+    });
+}
+
+/// Starts `web` and `web-2` with the same line. Only `web` is expected.
+async fn start_twins(scene: &mut Scene, lines: usize) {
+    scene.write_lines("/log/web", ["#Fields: date url".to_owned()]);
+    scene.disk.append("/log/web-2", "#Fields: date url\nprivate\n");
+    scene.write("/log/web", lines);
+    scene.settle().await;
+}
+
+#[test]
+fn a_neighbour_with_the_same_first_line_is_no_copy_of_a_truncated_file() {
+    for (lines, is_down) in [(100, false), (100, true), (0, true)] {
+        check_seeds(0, &FILES.replace("*.log", "web"), async |scene| {
+            start_twins(scene, lines).await;
+            if is_down {
+                go_down(scene).await;
+            }
+            scene.disk.append("/log/web-2", "private\n");
+            scene.disk.append("/log/web", "lost\n");
+            scene.disk.truncate("/log/web");
+            if is_down {
+                scene.start().await;
+            }
+            scene.settle().await;
+            assert_eq!(scene.metric(MISSING), 1);
+        });
+    }
+}
+
+#[test]
+fn a_neighbour_with_the_same_first_line_is_no_copy_of_a_compressed_file() {
+    check_seeds(0, &FILES.replace("*.log", "web"), async |scene| {
+        start_twins(scene, 0).await;
+        scene.disk.append("/log/web-3", "#Fields: date url\n");
+        scene.disk.compress_with("gzip", "/log/web", "/log/web.1.gz");
+        scene.write("/log/web", 5);
+        scene.wait(2000).await;
+        scene.disk.append("/log/web-2", "private\n");
+        scene.write("/log/web", 5);
+    });
+}
+
+#[test]
+fn copies_of_an_empty_file_under_unknown_names_are_reported() {
+    check_seeds(0, &FILES.replace("*.log", "app.log"), async |scene| {
+        scene.write(LOG, 0);
+        scene.settle().await;
+        go_down(scene).await;
+        scene.disk.append("/log/app.1.log", "lost\n");
+        scene.disk.truncate(LOG);
+        scene.write(LOG, 5);
+        scene.start().await;
+        scene.settle().await;
+        assert_eq!(scene.metric(MISSING), 1);
+    });
+}
+
+#[test]
+fn a_single_run_waits_for_a_file_that_may_be_a_fresh_copy() {
+    check_seeds(0, FILES, async |scene| {
+        scene.write_lines(LOG, ["started".to_owned()]);
+        scene.write(LOG, 5);
+        scene.settle().await;
+        scene.stop().await;
+        scene.write_lines("/log/app-1.log", ["started".to_owned()]);
+        scene.start().await;
+        let agent = &scene.running.as_ref().unwrap().0;
+        agent.control.enter(Phase::Draining);
+        agent.ended().await;
     });
 }

@@ -27,6 +27,17 @@ async fn a_line_above_the_burst_size_is_named_with_the_cure() {
     assert!(log.lines().any(is_complete), "{log}");
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_single_run_fails_if_lines_are_dropped() {
+    let folder = tempfile::tempdir().unwrap();
+    let address = serve(Router::new().fallback(async || (StatusCode::BAD_REQUEST, "no"))).await;
+    write(folder.path(), "a.log", "line\n");
+    let url = format!("http://{address}");
+    let output = agent(folder.path()).args(["--once", "--url", &url, "a.log"]).output().unwrap();
+    assert_eq!(output.status.code(), Some(1), "{output:?}");
+    assert!(String::from_utf8_lossy(&output.stderr).contains("not all lines were delivered"), "{output:?}");
+}
+
 #[test]
 fn a_single_run_without_files_says_so() {
     let folder = tempfile::tempdir().unwrap();
