@@ -3,7 +3,7 @@
 //! The agent may read more than they may. So a link that such a user made only leads to files that this user owns or
 //! that all may read. A path is walked name by name, with each directory open, so no swap comes between check and use.
 
-use std::ffi::{OsStr, OsString};
+use std::ffi::{CString, OsStr, OsString};
 use std::fs::{File, Metadata};
 use std::io;
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
@@ -22,8 +22,18 @@ const MAX_LINKS: usize = 40;
 /// Stands for the unknown maker of a hard link in a directory that several users may change. No file has this owner.
 const ANYBODY: u32 = u32::MAX;
 
+/// Bits of a file's mode. The type of [`Mode`] is narrower than that of [`Metadata`] on macOS.
+const ALL_PASS: u32 = 0o001;
+const ALL_READ: u32 = 0o004;
+const GROUP_OR_ALL_WRITE: u32 = 0o022;
+
 /// Refers to a name without opening what it is.
+#[cfg(not(target_os = "macos"))]
 const LOOK: OFlags = OFlags::PATH.union(OFlags::NOFOLLOW).union(OFlags::CLOEXEC);
+
+/// macOS can only open a name for reading. It opens a link itself, and does not wait for the writer of a pipe.
+#[cfg(target_os = "macos")]
+const LOOK: OFlags = OFlags::SYMLINK.union(OFlags::NONBLOCK).union(OFlags::NOCTTY).union(OFlags::CLOEXEC);
 
 /// A path without symbolic links.
 #[derive(Debug, Clone, Default)]
@@ -77,8 +87,8 @@ pub(super) fn open(path: &Path, earlier: &[Link]) -> io::Result<File> {
         let directory = Path::new(OsStr::from_bytes(&link.directory));
         // The user has passed these directories to make the link, perhaps as the member of a group.
         let may_pass =
-            |node: &Node| directory.starts_with(&node.path) || allows(&node.metadata, link.owner, Mode::XOTH);
-        if !allows(&end.metadata, link.owner, Mode::ROTH) || !directories.iter().all(may_pass) {
+            |node: &Node| directory.starts_with(&node.path) || allows(&node.metadata, link.owner, ALL_PASS);
+        if !allows(&end.metadata, link.owner, ALL_READ) || !directories.iter().all(may_pass) {
             return Err(refuse(match link.owner {
                 ANYBODY => UnsafeLink::Hard,
                 owner => UnsafeLink::Symbolic { owner, directory: directory.to_owned() },
@@ -100,7 +110,7 @@ pub(super) fn open(path: &Path, earlier: &[Link]) -> io::Result<File> {
     }
     let has_other_names = named.st_nlink > 1 || opened.nlink() > 1 || end.metadata.nlink() > 1;
     match other_writer(&parent.metadata) {
-        Some(user) if has_other_names && !allows(&opened, user, Mode::ROTH) => Err(refuse(UnsafeLink::Hard)),
+        Some(user) if has_other_names && !allows(&opened, user, ALL_READ) => Err(refuse(UnsafeLink::Hard)),
         _ => Ok(file),
     }
 }
@@ -135,7 +145,7 @@ fn walk(path: &Path) -> io::Result<Walk> {
             for owner in owner.into_iter().chain(linker) {
                 links.push(Link { owner, directory: parent.path.as_os_str().as_bytes().to_vec() });
             }
-            let target = OsString::from_vec(readlinkat(&node.file, "", Vec::new())?.into_bytes());
+            let target = OsString::from_vec(read_link(parent, &node)?.into_bytes());
             names.extend(reversed_names(Path::new(&target)));
         } else if names.is_empty() {
             return Ok(Walk { directories, end: node, links });
@@ -146,6 +156,23 @@ fn walk(path: &Path) -> io::Result<Walk> {
         }
     }
     Err(Errno::ISDIR.into())
+}
+
+#[cfg(not(target_os = "macos"))]
+fn read_link(_parent: &Node, link: &Node) -> io::Result<CString> {
+    Ok(readlinkat(&link.file, "", Vec::new())?)
+}
+
+/// macOS reads a link by its name. A swap of the name, even back again, changes the link's status time.
+#[cfg(target_os = "macos")]
+fn read_link(parent: &Node, link: &Node) -> io::Result<CString> {
+    let name = link.path.file_name().unwrap_or_default();
+    let target = readlinkat(&parent.file, name, Vec::new())?;
+    let named = File::from(openat(&parent.file, name, LOOK, Mode::empty())?).metadata()?;
+    let is_same = named.ino() == link.metadata.ino()
+        && named.ctime() == link.metadata.ctime()
+        && named.ctime_nsec() == link.metadata.ctime_nsec();
+    if is_same { Ok(target) } else { Err(io::ErrorKind::NotFound.into()) }
 }
 
 /// `/a/./b` gives `b`, `a` and `/`.
@@ -159,15 +186,15 @@ fn is_trusted(user: u32) -> bool {
 
 /// The user other than root and the agent's own who may add names to a directory.
 fn other_writer(directory: &Metadata) -> Option<u32> {
-    if Mode::from_raw_mode(directory.mode()).intersects(Mode::WGRP | Mode::WOTH) {
+    if directory.mode() & GROUP_OR_ALL_WRITE != 0 {
         return Some(ANYBODY);
     }
     Some(directory.uid()).filter(|owner| !is_trusted(*owner))
 }
 
 /// Groups do not count, because a container does not know those of the host's users.
-fn allows(metadata: &Metadata, user: u32, for_all: Mode) -> bool {
-    metadata.uid() == user || Mode::from_raw_mode(metadata.mode()).contains(for_all)
+fn allows(metadata: &Metadata, user: u32, for_all: u32) -> bool {
+    metadata.uid() == user || metadata.mode() & for_all != 0
 }
 
 fn refuse(link: UnsafeLink) -> io::Error {
