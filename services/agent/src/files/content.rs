@@ -11,6 +11,12 @@ use super::disk::{Handle, Stat};
 const MAX_WINDOW_LOG: u32 = 26;
 const MAX_XZ_KIB: u32 = (1 << (MAX_WINDOW_LOG - 10)) + 1024;
 
+/// Logs shrink to a tenth or a fiftieth. All files wait while one is measured, and zstd can put 30 GiB into a megabyte.
+const MAX_EXPANSION: u64 = 250;
+
+/// Any file may expand to this size, which takes a fraction of a second.
+const FREE_BYTES: u64 = 32 << 20;
+
 /// The first bytes of each format. All others are tried as gzip.
 const SIGNATURES: [(&[u8], Compression); 4] = [
     (b"BZh", Compression::Bz2),
@@ -36,8 +42,8 @@ pub(super) struct Content {
     handle: Arc<dyn Handle>,
     compression: Option<Compression>,
     window: Option<Window>,
-    /// The size after decompression, and the state of the file that it belongs to.
-    measured: Option<(Stat, u64)>,
+    /// The size after decompression, and the state of the file that it belongs to. No size if it is oversized.
+    measured: Option<(Stat, Option<u64>)>,
 }
 
 /// A decoder and its last output. The next read usually overlaps with that.
@@ -84,16 +90,18 @@ impl Content {
         self.handle.stat()
     }
 
-    /// Size of the content of the file in this state. Fails if a compressed file is incomplete or damaged.
+    /// Size of the content of the file in this state. Fails if a compressed file is incomplete, damaged or oversized.
     pub(super) fn size(&mut self, stat: Stat) -> io::Result<u64> {
         let Some(compression) = self.compression else { return Ok(stat.size) };
         if let Some((_, size)) = self.measured.filter(|(measured, _)| measured.size == stat.size) {
-            return Ok(size);
+            return size.ok_or_else(oversized);
         }
         self.window = None;
-        let size = io::copy(&mut decoder(&self.handle, compression)?, &mut io::sink())?;
+        let limit = stat.size.saturating_mul(MAX_EXPANSION).saturating_add(FREE_BYTES);
+        let decoded = io::copy(&mut decoder(&self.handle, compression)?.take(limit), &mut io::sink())?;
+        let size = (decoded < limit).then_some(decoded);
         self.measured = Some((stat, size));
-        Ok(size)
+        size.ok_or_else(oversized)
     }
 
     /// Fills the buffer. Returns fewer bytes only at the end.
@@ -143,6 +151,12 @@ impl Read for Cursor {
         self.offset += read as u64;
         Ok(read)
     }
+}
+
+fn oversized() -> io::Error {
+    let text =
+        format!("it expands to more than {MAX_EXPANSION} times its size: decompress it, if it is a log");
+    io::Error::new(io::ErrorKind::FileTooLarge, text)
 }
 
 fn decoder(handle: &Arc<dyn Handle>, compression: Compression) -> io::Result<Box<dyn Read + Send>> {

@@ -5,7 +5,7 @@
 //! Two files may have the same content. So content only locates the copy of a known file, and at most one for each.
 
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -59,6 +59,8 @@ pub(super) struct Search<'a> {
     /// Rotated files that a pattern matches. They are read whatever their age.
     pub(super) matched: &'a [(PathBuf, Stat)],
     pub(super) finished: &'a [Mark],
+    /// Compressed files that expand too much. They are not opened again until they change.
+    pub(super) oversized: &'a BTreeMap<Identity, Stat>,
     /// Older files were rotated before the known ones.
     pub(super) modified: i64,
 }
@@ -200,6 +202,9 @@ impl Search<'_> {
         let sought: Vec<&Mark> = sought.map(|file| &file.state.mark).chain(missing).collect();
         let mut others = Vec::new();
         for sibling in siblings {
+            if self.oversized.get(&sibling.stat.identity) == Some(&sibling.stat) {
+                continue;
+            }
             let path = &sibling.path;
             let stat = sibling.stat;
             let inode = stat.identity.inode;

@@ -1,13 +1,14 @@
 //! The rotated files that are not open. A writer that has missed a rotation may still append to one.
 
 use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::time::Duration;
 
 use larch_types::Monotonic;
 
 use super::{MissingFile, Surroundings, Tail};
-use crate::files::disk::Stat;
+use crate::files::disk::{Identity, Stat};
 use crate::files::names::is_compressed_name;
 use crate::files::rotation::Sibling;
 
@@ -22,12 +23,14 @@ pub(super) struct Siblings {
     watched: Vec<Sibling>,
     checked: Monotonic,
     /// The unreadable ones that have been reported.
-    reported: Vec<Stat>,
+    reported: BTreeMap<Identity, Stat>,
+    /// The compressed ones that expand too much.
+    pub(super) oversized: BTreeMap<Identity, Stat>,
 }
 
 impl Siblings {
     pub(super) fn new(now: Monotonic) -> Self {
-        Self { watched: Vec::new(), checked: now, reported: Vec::new() }
+        Self { watched: Vec::new(), checked: now, reported: BTreeMap::new(), oversized: BTreeMap::new() }
     }
 }
 
@@ -38,6 +41,8 @@ impl Tail {
         mut siblings: Vec<Sibling>,
         unreadable: Vec<(Sibling, io::Error)>,
     ) {
+        let present: BTreeSet<Identity> = siblings.iter().map(|sibling| sibling.stat.identity).collect();
+        self.siblings.oversized.retain(|identity, _| present.contains(identity));
         siblings.retain(|sibling| !is_compressed_name(&sibling.path));
         siblings.sort_by_key(|sibling| Reverse(sibling.stat.modified));
         siblings.truncate(MAX_WATCHED);
@@ -45,8 +50,8 @@ impl Tail {
         self.siblings.watched = siblings;
         let reported = std::mem::take(&mut self.siblings.reported);
         for (Sibling { path, stat }, error) in unreadable {
-            self.siblings.reported.push(stat);
-            if !reported.contains(&stat) {
+            self.siblings.reported.insert(stat.identity, stat);
+            if reported.get(&stat.identity) != Some(&stat) {
                 self.missing.push(MissingFile { reason: "unreadable", path, problem: error.to_string() });
             }
         }

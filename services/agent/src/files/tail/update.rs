@@ -28,6 +28,7 @@ impl Tail {
 
     pub(super) fn search(&mut self, around: &Surroundings<'_>, adopts: bool) -> io::Result<()> {
         let (matched, finished) = (self.matched.clone(), self.finished.clone());
+        let oversized = self.siblings.oversized.clone();
         for _ in 0..SEARCH_ATTEMPTS {
             let real = around.disk.resolve(&self.path).unwrap_or_else(|| self.real.clone());
             let Surroundings { disk, format, claims, .. } = *around;
@@ -40,6 +41,7 @@ impl Tail {
                 schemes: &schemes,
                 matched: &matched,
                 finished: &finished,
+                oversized: &oversized,
                 modified: self.modified,
             };
             let Some(mut view) = search.view(&mut self.files)? else { continue };
@@ -135,9 +137,15 @@ impl Tail {
         }
         for mut other in view.others {
             let is_new = search.is_new(&other.path, other.stat);
+            if !is_new && other.known.is_none() {
+                continue;
+            }
             let size = match other.content.size(other.stat) {
                 Ok(size) => size,
                 Err(error) => {
+                    if error.kind() == io::ErrorKind::FileTooLarge {
+                        self.siblings.oversized.insert(other.stat.identity, other.stat);
+                    }
                     view.unreadable
                         .extend(is_new.then_some((Sibling { path: other.path, stat: other.stat }, error)));
                     continue;
