@@ -13,6 +13,10 @@ use crate::ledger::{FileState, Mark};
 /// A copy is at most this much older than the last write to its original: the truncation follows at once.
 pub(super) const MAX_COPY_AGE_NANOS: i64 = 60 * NANOS_PER_SECOND;
 
+/// A file of this size may have nothing but a header, which its writer repeats after a truncation. Ample for the names
+/// of columns or a banner.
+pub(super) const MAX_HEADER_BYTES: u64 = 4096;
+
 const NANOS_PER_SECOND: i64 = 1_000_000_000;
 
 /// An open file that the tail does not know yet.
@@ -98,6 +102,22 @@ impl Candidate {
             || (self.head.len() < mark.head.length as usize
                 && mark::starts_with(&self.head, mark.first_line));
         is_start && self.size().is_some_and(|size| size < mark.offset.max(mark.head.length.into()))
+    }
+
+    /// Whether a file with a doubtful name is the known file or its copy, and not a neighbour with the same header.
+    pub(super) fn proves_rotation(&mut self, file: &FileState, is_truncated: bool) -> bool {
+        let mark = &file.mark;
+        if self.matches(mark) {
+            // A copy is written in one go, and a log for much longer.
+            let age = self.stat.modified.saturating_sub(self.stat.created);
+            let is_log = self.stat.created != 0 && age > MAX_COPY_AGE_NANOS;
+            return mark.offset > MAX_HEADER_BYTES || !is_log || self.has_birth_of(file);
+        }
+        // A short copy was complete before the bytes that it lacks were written. One equal line is no evidence.
+        is_truncated
+            && self.stat.modified <= mark.modified
+            && mark::starts_with(&self.head, mark.head)
+            && self.is_short_copy(mark)
     }
 
     /// Whether the original begins with the content of this file.

@@ -42,6 +42,8 @@ pub(super) struct View {
     pub(super) live: Option<Candidate>,
     /// The closed files whose content it had. It may be truncated at any time, so a later comparison could fail.
     in_live: Vec<u64>,
+    /// The open files without a name that have a copy among the rotated files.
+    copied: Vec<u64>,
     /// Oldest first.
     pub(super) others: Vec<Candidate>,
     /// New rotated files that cannot be opened.
@@ -91,7 +93,7 @@ impl Search<'_> {
         find_finished(&missing, &mut others);
         let identities = listing.siblings.iter().map(|sibling| sibling.stat.identity);
         let present = identities.chain(live.as_ref().map(|live| live.stat.identity)).collect();
-        drop_copies_of_vanished(files, &present, &mut others);
+        let copied = drop_copies_of_vanished(files, &present, &mut others);
         if let Some(live) = &mut live {
             let is_known = files.is_empty() || files.iter().any(|file| live.has_inode_of(&file.state.mark));
             for other in &mut others {
@@ -114,7 +116,7 @@ impl Search<'_> {
             live.content.rest();
         }
         let is_stable = is_same_file && is_same_content && self.list(files)?.has_names_of(&listing);
-        Ok(is_stable.then_some(View { live, in_live, others, unreadable, listing }))
+        Ok(is_stable.then_some(View { live, in_live, copied, others, unreadable, listing }))
     }
 
     /// Whether an unknown file must be read. One that only has the inode of a vanished file belongs to somebody else.
@@ -122,17 +124,28 @@ impl Search<'_> {
         (stat.modified >= self.modified && self.is_rotated(path) == Some(true)) || self.is_matched(path)
     }
 
-    /// The stranger that has the content of a file that is gone.
-    pub(super) fn find_stranger<'v>(&self, view: &'v View, mark: &Mark) -> Option<&'v Path> {
-        let is_truncated = view.live.as_ref().is_some_and(|live| live.has_inode_of(mark));
+    /// The stranger that has the content of a file that is gone. `open` is that content, if the file is only deleted.
+    pub(super) fn find_stranger<'v>(
+        &self,
+        view: &'v View,
+        file: &FileState,
+        mut open: Option<&mut Content>,
+    ) -> Option<&'v Path> {
+        let mark = &file.mark;
         // Every file begins with an empty one.
-        for (path, _) in view.listing.strangers.iter().filter(|_| mark.head.length > 0) {
+        if mark.head.length == 0 || view.copied.contains(&file.id) {
+            return None;
+        }
+        let is_truncated = view.live.as_ref().is_some_and(|live| live.has_inode_of(mark));
+        for (path, _) in &view.listing.strangers {
             let Ok(Some(stat)) = self.disk.stat(path) else { continue };
             if self.claims.contains(stat.identity) || !may_be_copy(mark, stat) {
                 continue;
             }
             let Ok(Some(mut stranger)) = self.open(path, is_compressed_name(path)) else { continue };
-            if stranger.matches(mark) || (is_truncated && stranger.is_short_copy(mark)) {
+            if stranger.proves_rotation(file, is_truncated)
+                && open.as_mut().is_none_or(|content| stranger.repeats(content))
+            {
                 return Some(path);
             }
         }
@@ -338,12 +351,14 @@ fn find_finished(missing: &[Mark], others: &mut [Candidate]) {
     }
 }
 
-/// An open file that has lost its name is read to its end, so its compressed copy must not be.
+/// An open file that has lost its name is read to its end, so its compressed copy must not be. Returns the
+/// ids of the files that have one.
 fn drop_copies_of_vanished(
     files: &mut [TrackedFile],
     present: &BTreeSet<Identity>,
     others: &mut Vec<Candidate>,
-) {
+) -> Vec<u64> {
+    let mut copied = Vec::new();
     for file in files.iter_mut().filter(|file| !present.contains(&file.stat.identity)) {
         let Some(content) = &mut file.content else { continue };
         let is_copy = |other: &mut Candidate| {
@@ -354,8 +369,10 @@ fn drop_copies_of_vanished(
         };
         if let Some(index) = others.iter_mut().position(is_copy) {
             others.remove(index);
+            copied.push(file.state.id);
         }
     }
+    copied
 }
 
 fn is_finished_at(mark: &Mark, Sibling { path, stat }: &Sibling) -> bool {

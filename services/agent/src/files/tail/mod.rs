@@ -18,6 +18,7 @@ use larch_types::{Monotonic, Timestamp};
 pub(crate) use self::doubt::{Admission, may_be_fresh_copy};
 pub(crate) use self::save::SavePass;
 use self::siblings::Siblings;
+use super::candidate::MAX_HEADER_BYTES;
 use super::claims::Claims;
 use super::content::Content;
 use super::disk::{Disk, Stat};
@@ -38,10 +39,6 @@ const LONG_LINGER: Duration = Duration::from_secs(300);
 /// they may return compressed.
 const MAX_FINISHED: usize = 1024;
 const RECENT_FINISHED: usize = 16;
-
-/// A file of this size may have nothing but a header, which its writer repeats after a truncation. Ample for the names
-/// of columns or a banner.
-const MAX_HEADER_BYTES: u64 = 4096;
 
 pub(crate) struct Surroundings<'a> {
     pub(crate) disk: &'a dyn Disk,

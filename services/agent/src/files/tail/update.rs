@@ -88,7 +88,8 @@ impl Tail {
             let is_just_deleted = file.is_live && stat.is_some_and(|stat| stat.is_deleted);
             if is_gone || is_just_deleted {
                 let state = file.state.clone();
-                if search.find_stranger(view, &state.mark).is_some_and(|path| self.learn(path)) {
+                let stranger = search.find_stranger(view, &state, file.content.as_mut());
+                if stranger.is_some_and(|path| self.learn(path)) {
                     return Ok(());
                 }
                 if is_gone && may_have_grown(&state, view, search) {
