@@ -4,7 +4,7 @@ use larch_telemetry::{Counter, DURATION_BUCKETS, Family, Gauge, Histogram, Regis
 
 /// Why bytes were never sent. Each has a series from the start, so that `increase()` sees the first loss.
 const LOSS_REASONS: [&str; 5] = ["vanished", "truncated", "pinned", "no_labels", "removed_job"];
-const MISSING_REASONS: [&str; 3] = ["vanished", "truncated", "unreadable"];
+const MISSING_REASONS: [&str; 4] = ["vanished", "truncated", "unreadable", "deleted"];
 
 #[derive(Clone)]
 pub(crate) struct Metrics {

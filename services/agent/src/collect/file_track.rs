@@ -12,7 +12,7 @@ use super::flow::Flow;
 use super::lane::{Lane, Moment};
 use super::outlet::Outlet;
 use super::targets::Access;
-use crate::files::{SavePass, Tail, is_out_of_descriptors, is_unsafe_link, service_name};
+use crate::files::{MissingFile, SavePass, Tail, is_out_of_descriptors, is_unsafe_link, service_name};
 use crate::intake::{Target, TargetKind};
 use crate::ledger::{Block, Finished, Input, Page, Pairs, Place};
 
@@ -354,7 +354,11 @@ impl FileTrack {
         for file in self.tail.missing.drain(..).filter(|_| self.lane.is_first() && self.labels.is_some()) {
             self.lane.metrics.missing_files.with([file.reason]).inc();
             let path = file.path.display();
-            warn!(%path, reason = file.reason, problem = file.problem, "lines of a file may not have been sent");
+            let text = match file.reason {
+                MissingFile::DELETED => "late lines of a rotated file can no longer be read",
+                _ => "lines of a file may not have been sent",
+            };
+            warn!(%path, reason = file.reason, problem = file.problem, "{text}");
         }
         let is_shown = self.mode != Mode::Dormant && (self.problem.is_some() || !self.tail.is_empty());
         if !is_shown || !self.lane.is_first() {

@@ -27,4 +27,4 @@ pub(crate) use mark::import_position;
 pub(crate) use names::{is_compressed_name, origins, service_name};
 pub(crate) use pattern::{Listings, Pattern};
 pub(crate) use saved::SavedFiles;
-pub(crate) use tail::{Admission, SavePass, Surroundings, Tail, may_be_fresh_copy};
+pub(crate) use tail::{Admission, MissingFile, SavePass, Surroundings, Tail, may_be_fresh_copy};

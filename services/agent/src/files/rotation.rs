@@ -274,6 +274,14 @@ impl Listing {
 }
 
 impl View {
+    /// Whether the file at the path is this one, whatever its content.
+    pub(super) fn has_at_path(&self, file: &FileState) -> bool {
+        let is_itself = |live: &Candidate| {
+            live.has_inode_of(&file.mark) && (file.created == 0 || live.has_birth_of(file))
+        };
+        self.live.as_ref().is_some_and(is_itself)
+    }
+
     /// Whether the file at the path only looks like the known one: it was truncated, and got the same bytes again.
     ///
     /// The evidence is a new rotated file that has these bytes, and is not a copy of what the path has now.

@@ -3,6 +3,7 @@
 //! A tail has the file at the path, and the earlier files that are not finished yet. It reads the oldest first.
 
 mod doubt;
+mod gaps;
 mod save;
 mod siblings;
 mod update;
@@ -60,6 +61,11 @@ pub(crate) struct MissingFile {
     pub(crate) path: PathBuf,
     /// Names the cure too.
     pub(crate) problem: String,
+}
+
+impl MissingFile {
+    /// The reason of a deleted file that was closed early. Only lines that are written after that are lost.
+    pub(crate) const DELETED: &str = "deleted";
 }
 
 pub(crate) struct Tail {

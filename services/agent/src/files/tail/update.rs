@@ -1,10 +1,9 @@
 //! Brings the files of a tail up to date with a search: finds the known ones again, and adds the others.
 
-use std::ffi::OsStr;
 use std::io;
 use std::os::unix::ffi::OsStrExt;
 
-use super::{MissingFile, Surroundings, Tail};
+use super::{Surroundings, Tail, gaps};
 use crate::files::candidate::Candidate;
 use crate::files::disk::Stat;
 use crate::files::format::Format;
@@ -74,7 +73,7 @@ impl Tail {
             if file.content.is_some() && view.shows_truncation(&file.state) {
                 file.content = None;
             }
-            let is_truncated = at_path.is_some_and(|identity| identity.inode == file.state.mark.inode);
+            let is_truncated = view.has_at_path(&file.state);
             let reason = if is_truncated && !file.state.is_deleted { "truncated" } else { "vanished" };
             let mut found = match &file.content {
                 Some(_) => view.live.take_if(|live| live.stat.identity == file.stat.identity),
@@ -92,11 +91,15 @@ impl Tail {
                 if stranger.is_some_and(|path| self.learn(path)) {
                     return Ok(());
                 }
-                if is_gone && may_have_grown(&state, view, search) {
-                    self.report_gone(&state, reason);
+                if is_gone {
+                    self.missing.extend(gaps::of_gone_file(&state, reason, view, search));
                 }
             }
             let file = &mut self.files[index];
+            // Without a successor or a copy, it was not rotated: it has ended, as the log of a pod does.
+            if stat.is_none() && (at_path.is_some() || found.is_some()) {
+                self.missing.extend(gaps::of_closed_file(&file.state, search));
+            }
             if let Some(rest) = saved_rest(file, found.as_mut().and_then(Candidate::size)) {
                 found = Some(rest);
             }
@@ -122,13 +125,6 @@ impl Tail {
             index += 1;
         }
         Ok(())
-    }
-
-    fn report_gone(&mut self, file: &FileState, reason: &'static str) {
-        let problem =
-            "neither it nor a copy is found: if rotated files go elsewhere, name that in rotated_directories";
-        let path = OsStr::from_bytes(&file.path).into();
-        self.missing.push(MissingFile { reason, path, problem: problem.to_owned() });
     }
 
     /// Adds the unknown files.
@@ -201,20 +197,6 @@ impl Tail {
         self.files.push(file);
         Ok(())
     }
-}
-
-/// Whether a file that is gone may have had more lines than the ledger knows of.
-fn may_have_grown(file: &FileState, view: &View, search: &Search<'_>) -> bool {
-    if file.is_deleted || search.format.compression.is_some() {
-        return false;
-    }
-    // An empty file is read anew, at the path or as one of the new rotated files.
-    let is_at_path = view
-        .live
-        .as_ref()
-        .is_some_and(|live| live.has_inode_of(&file.mark) && (file.created == 0 || live.has_birth_of(file)));
-    let has_successor = view.others.iter().any(|other| search.is_new(&other.path, other.stat));
-    file.mark.head.length > 0 || !(is_at_path || has_successor)
 }
 
 /// The saved rest of a closed file, unless a file of this size has been found that is as long.
