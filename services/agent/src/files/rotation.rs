@@ -6,6 +6,7 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ffi::OsStr;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -60,6 +61,8 @@ pub(super) struct Search<'a> {
     pub(super) schemes: &'a [String],
     /// Rotated files that a pattern matches. They are read whatever their age.
     pub(super) matched: &'a [(PathBuf, Stat)],
+    /// Their names, without the directory.
+    pub(super) matched_names: &'a BTreeSet<&'a OsStr>,
     pub(super) finished: &'a [Mark],
     /// Compressed files that expand too much. They are not opened again until they change.
     pub(super) oversized: &'a BTreeMap<Identity, Stat>,
@@ -85,8 +88,7 @@ impl Search<'_> {
             }
         }
         let listing = self.list(files)?;
-        let is_unchanged = |mark: &Mark| listing.siblings.iter().any(|sibling| is_finished_at(mark, sibling));
-        let missing: Vec<Mark> = self.finished.iter().filter(|mark| !is_unchanged(mark)).copied().collect();
+        let missing = listing.lacks(self.finished);
         let mut unreadable = Vec::new();
         let mut others =
             self.open_others(&listing.siblings, files, &missing, live.as_ref(), &mut unreadable)?;
@@ -163,13 +165,14 @@ impl Search<'_> {
     }
 
     fn is_matched(&self, path: &Path) -> bool {
-        self.matched.iter().any(|(matched, _)| matched.file_name() == path.file_name())
+        path.file_name().is_some_and(|name| self.matched_names.contains(name))
     }
 
     fn list(&self, files: &[TrackedFile]) -> io::Result<Listing> {
         let closed = || files.iter().filter(|file| file.content.is_none());
         let mut paths: BTreeSet<PathBuf> = closed().map(|file| file.path().to_owned()).collect();
         paths.extend(self.matched.iter().map(|(path, _)| path.clone()));
+        let inodes: BTreeSet<u64> = closed().map(|file| file.state.mark.inode).collect();
         let own = self.real.path.parent().unwrap_or(&self.real.path);
         let mut directories = self.format.rotated_directories_of(own);
         directories.push(own.to_owned());
@@ -186,7 +189,7 @@ impl Search<'_> {
                 if is_rotated == Some(false) {
                     listing.strangers.push((directory.join(&entry.name), entry.inode));
                 }
-                if is_rotated == Some(true) || closed().any(|file| file.state.mark.inode == entry.inode) {
+                if is_rotated == Some(true) || inodes.contains(&entry.inode) {
                     paths.insert(directory.join(&entry.name));
                 }
             }
@@ -208,9 +211,12 @@ impl Search<'_> {
         let open = files.iter().filter(|file| file.content.is_some());
         let mut seen: BTreeSet<_> =
             open.map(|file| file.stat).chain(live.map(|live| live.stat)).map(|stat| stat.identity).collect();
-        let is_listed = |identity| siblings.iter().any(|sibling| sibling.stat.identity == identity);
+        let listed: BTreeSet<Identity> = siblings.iter().map(|sibling| sibling.stat.identity).collect();
+        let paths: BTreeSet<&OsStr> = siblings.iter().map(|sibling| sibling.path.as_os_str()).collect();
+        let inodes: BTreeSet<u64> = files.iter().map(|file| file.state.mark.inode).collect();
+        let finished: BTreeSet<u64> = self.finished.iter().map(|mark| mark.inode).collect();
         let is_in_place =
-            |identity| is_listed(identity) || live.is_some_and(|live| live.stat.identity == identity);
+            |identity| listed.contains(&identity) || live.is_some_and(|live| live.stat.identity == identity);
         let sought = files.iter().filter(|file| file.content.is_none() || !is_in_place(file.stat.identity));
         let sought: Vec<&Mark> = sought.map(|file| &file.state.mark).chain(missing).collect();
         let mut others = Vec::new();
@@ -221,15 +227,15 @@ impl Search<'_> {
             let path = &sibling.path;
             let stat = sibling.stat;
             let inode = stat.identity.inode;
-            let is_finished = self.finished.iter().any(|mark| is_finished_at(mark, sibling));
+            let is_finished =
+                finished.contains(&inode) && self.finished.iter().any(|mark| is_finished_at(mark, sibling));
             let is_wanted = stat.modified >= self.modified
                 || self.is_matched(path)
                 || sought.iter().any(|mark| mark.inode == inode || may_be_copy(mark, stat));
-            let is_ours = files.iter().any(|file| file.state.mark.inode == inode);
+            let is_ours = inodes.contains(&inode);
             let is_compressed = is_compressed_name(path);
             // While the original exists, its compression may be incomplete.
-            let has_original =
-                is_compressed && siblings.iter().any(|other| other.path == path.with_extension(""));
+            let has_original = is_compressed && paths.contains(path.with_extension("").as_os_str());
             let is_foreign = self.claims.contains(stat.identity) && !is_ours;
             if !is_wanted || is_finished || has_original || is_foreign || !seen.insert(stat.identity) {
                 continue;
@@ -265,6 +271,18 @@ impl Search<'_> {
 }
 
 impl Listing {
+    /// The finished files that are not here in their last state.
+    fn lacks(&self, finished: &[Mark]) -> Vec<Mark> {
+        let mut by_inode: BTreeMap<u64, Vec<&Sibling>> = BTreeMap::new();
+        for sibling in &self.siblings {
+            by_inode.entry(sibling.stat.identity.inode).or_default().push(sibling);
+        }
+        let is_unchanged = |mark: &Mark| {
+            by_inode.get(&mark.inode).into_iter().flatten().any(|sibling| is_finished_at(mark, sibling))
+        };
+        finished.iter().filter(|mark| !is_unchanged(mark)).copied().collect()
+    }
+
     fn has_names_of(&self, other: &Self) -> bool {
         let is_same = |(a, b): (&Sibling, &Sibling)| a.path == b.path && a.stat.identity == b.stat.identity;
         self.strangers == other.strangers

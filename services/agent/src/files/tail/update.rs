@@ -1,5 +1,6 @@
 //! Brings the files of a tail up to date with a search: finds the known ones again, and adds the others.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::os::unix::ffi::OsStrExt;
 
@@ -28,6 +29,7 @@ impl Tail {
     pub(super) fn search(&mut self, around: &Surroundings<'_>, adopts: bool) -> io::Result<()> {
         let (matched, finished) = (self.matched.clone(), self.finished.clone());
         let oversized = self.siblings.oversized.clone();
+        let matched_names = matched.iter().filter_map(|(path, _)| path.file_name()).collect();
         for _ in 0..SEARCH_ATTEMPTS {
             let real = around.disk.resolve(&self.path).unwrap_or_else(|| self.real.clone());
             let Surroundings { disk, format, claims, .. } = *around;
@@ -39,6 +41,7 @@ impl Tail {
                 real: &real,
                 schemes: &schemes,
                 matched: &matched,
+                matched_names: &matched_names,
                 finished: &finished,
                 oversized: &oversized,
                 modified: self.modified,
@@ -183,7 +186,8 @@ impl Tail {
         }
         self.files.sort_by_key(|file| file.is_live);
         let siblings = view.listing.siblings;
-        self.forget_finished(|mark| siblings.iter().any(|sibling| sibling.stat.identity.inode == mark.inode));
+        let inodes: BTreeSet<u64> = siblings.iter().map(|sibling| sibling.stat.identity.inode).collect();
+        self.forget_finished(|mark| inodes.contains(&mark.inode));
         self.note_siblings(siblings, view.unreadable);
         Ok(())
     }
