@@ -28,6 +28,9 @@ const MAINTENANCE: Duration = Duration::from_secs(1);
 /// Events cause at most one search in this time.
 const MIN_SCAN_INTERVAL: Duration = Duration::from_millis(50);
 
+/// How long after the start a drain waits for files that may be fresh copies. They are fresh for one minute.
+const MAX_UNDECIDED: Duration = Duration::from_secs(90);
+
 /// A new path also gets the files that were rotated from it this long before it was found.
 const LOOK_BACK: Span = Span::from_mins(1);
 
@@ -192,8 +195,10 @@ impl Collector {
         }
         let is_caught_up =
             || self.files.tracks.iter().all(FileTrack::is_caught_up) && self.feeds.is_caught_up();
-        if phase == Phase::Draining && !has_read && !self.needs_scan && is_caught_up() {
+        let is_decided = self.files.undecided.is_empty() || now.since(self.last.start) >= MAX_UNDECIDED;
+        if phase == Phase::Draining && !has_read && !self.needs_scan && is_decided && is_caught_up() {
             self.is_drained = true;
+            self.files.give_up_undecided();
             if self.files.matches_nothing() {
                 warn!("no file matches, so nothing is read: check the paths");
             }

@@ -47,6 +47,8 @@ pub(super) struct FileTracks {
     exported: BTreeSet<String>,
     /// Directories whose error is logged.
     unreadable: BTreeSet<PathBuf>,
+    /// Files that the last scan has left to no track, because they may be fresh copies.
+    pub(super) undecided: BTreeSet<PathBuf>,
 }
 
 /// Everything that a new track needs.
@@ -77,6 +79,7 @@ impl FileTracks {
             buffer: Vec::new(),
             exported: BTreeSet::new(),
             unreadable: BTreeSet::new(),
+            undecided: BTreeSet::new(),
         }
     }
 
@@ -112,6 +115,7 @@ impl FileTracks {
     ) {
         let disk = Arc::clone(&self.disk);
         let mut listings = Listings::new(&*disk);
+        self.undecided.clear();
         for (job, targets) in &mut self.targets {
             let found = targets.find(&mut listings, moment.now);
             for lane in lanes.iter().filter(|lane| lane.job.name == *job) {
@@ -121,7 +125,8 @@ impl FileTracks {
                     track.set_access(&access.unwrap_or_else(|| targets.access(&track.tail.path)));
                     track.find_known(moment);
                 }
-                assign_files(&mut self.tracks, lane, &found, origin, moment, &mut outlets[lane.client]);
+                let outlet = &mut outlets[lane.client];
+                self.undecided.extend(assign_files(&mut self.tracks, lane, &found, origin, moment, outlet));
             }
         }
         for (directory, error) in listings.errors.iter().filter(|(path, _)| !self.unreadable.contains(path)) {
@@ -132,6 +137,14 @@ impl FileTracks {
         let reading = self.tracks.iter().filter(|track| track.is_reading() && track.tail.live().is_some());
         listings.directories.extend(reading.filter_map(|track| track.tail.directory()).map(Path::to_owned));
         disk.watch(listings.directories);
+    }
+
+    /// Reports the files that a drain leaves unread.
+    pub(super) fn give_up_undecided(&mut self) {
+        for path in std::mem::take(&mut self.undecided) {
+            self.metrics.file_errors.with(["may_be_copy"]).inc();
+            warn!(path = %path.display(), "a file is not sent, because it may be a fresh copy of its neighbour: run again");
+        }
     }
 
     /// Whether there are patterns, but no files for them.
@@ -274,7 +287,7 @@ impl Drop for FileTracks {
     }
 }
 
-/// Gives each file that the patterns match to a track of the lane, or to a new one.
+/// Gives each file that the patterns match to a track of the lane, or to a new one. Returns those that must wait.
 fn assign_files(
     tracks: &mut Vec<FileTrack>,
     lane: &Arc<Lane>,
@@ -282,7 +295,7 @@ fn assign_files(
     origin: &mut Origin<'_>,
     moment: Moment,
     outlet: &mut Outlet,
-) {
+) -> Vec<PathBuf> {
     let own = tracks.iter().enumerate().filter(|(_, track)| Arc::ptr_eq(&track.lane, lane));
     let known: BTreeMap<PathBuf, usize> =
         own.map(|(index, track)| (track.tail.path.clone(), index)).collect();
@@ -308,6 +321,7 @@ fn assign_files(
     for (path, index) in &known {
         tracks[*index].tail.set_matched(sorting.rotated.remove(path).unwrap_or_default());
     }
+    sorting.undecided
 }
 
 fn new_track(lane: &Arc<Lane>, path: &Path, origin: &mut Origin<'_>, moment: Moment) -> FileTrack {

@@ -46,6 +46,8 @@ pub(super) struct Sorting<'a> {
     pub(super) rotated: BTreeMap<PathBuf, Vec<(PathBuf, Stat)>>,
     /// Doubtful tracks, and the file that each may take.
     pub(super) cleared: Vec<(usize, Identity)>,
+    /// Files with lines that no track may take yet.
+    pub(super) undecided: Vec<PathBuf>,
 }
 
 impl<'a> Neighbours<'a> {
@@ -120,10 +122,13 @@ impl<'a> Neighbours<'a> {
             let is_cleared = doubt.is_none_or(|doubt| {
                 doubt.distinct == Some(stat.identity) && !tracks[doubt.base].is_searching()
             });
-            if lane.claims.sight(stat.identity, path, moment.now)
-                || !is_cleared
-                || !identities.insert(stat.identity)
-            {
+            if lane.claims.sight(stat.identity, path, moment.now) {
+                continue;
+            }
+            if !is_cleared && stat.size > 0 {
+                sorting.undecided.push(path.clone());
+            }
+            if !is_cleared || !identities.insert(stat.identity) {
                 continue;
             }
             match track {
