@@ -58,6 +58,7 @@ pub(crate) struct Outside {
 pub(crate) struct Agent {
     pub(crate) control: Arc<Control>,
     pub(crate) jobs: Vec<Job>,
+    pub(crate) metrics: Metrics,
     /// The sources stop first, and the collector and the clients after them.
     sources: Scope,
     core: Scope,
@@ -76,7 +77,8 @@ impl Agent {
         let (ended, has_ended) = watch::channel(false);
         let (control, sources, core) =
             (Arc::clone(&outside.control), shared.scope.child(), shared.scope.child());
-        let mut agent = Self { control, jobs: Vec::new(), sources, core, has_ended, requests };
+        let metrics = Metrics::new(&shared.registry);
+        let mut agent = Self { control, jobs: Vec::new(), metrics, sources, core, has_ended, requests };
         let mut started = agent.start_core(settings, shared, &outside, received, ended).await;
         for job in &settings.scrape_configs {
             if started.is_ok() {
@@ -118,7 +120,8 @@ impl Agent {
         requests: mpsc::Receiver<Request>,
         ended: watch::Sender<bool>,
     ) -> Result<(), String> {
-        let (env, metrics) = (&shared.env, Metrics::new(&shared.registry));
+        let env = &shared.env;
+        let metrics = self.metrics.clone();
         let outboxes: Vec<_> = settings.clients.iter().map(Outbox::new).collect();
         for (outbox, transport) in outboxes.iter().zip(&outside.transports) {
             let (transport, max_streams) =

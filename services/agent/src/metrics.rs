@@ -39,6 +39,8 @@ pub(crate) struct ClientMetrics {
     pub(crate) blocked_lines: Family<Counter, 2>,
     pub(crate) unacked_bytes: Family<Gauge, 1>,
     pub(crate) parked_streams: Family<Gauge, 1>,
+    /// Dropped and blocked lines of all clients and tenants. It is not exported.
+    undelivered: Counter,
 }
 
 impl Metrics {
@@ -90,6 +92,13 @@ impl Metrics {
             clients: ClientMetrics::new(registry),
         }
     }
+
+    /// Whether lines are known to be dropped, lost or left out.
+    pub(crate) fn has_undelivered(&self) -> bool {
+        self.clients.undelivered.get() > 0
+            || self.file_errors.with(["may_be_copy"]).get() > 0
+            || LOSS_REASONS.into_iter().any(|reason| self.lost_bytes.with([reason]).get() > 0)
+    }
 }
 
 impl ClientMetrics {
@@ -121,6 +130,7 @@ impl ClientMetrics {
                 "larch_agent_blocked_lines_total",
                 "Lines that the server blocked with status 260.",
             ),
+            undelivered: Counter::default(),
             unacked_bytes: gauge("larch_agent_unacked_bytes", "Bytes that are read but not acknowledged."),
             parked_streams: gauge(
                 "larch_agent_parked_streams",
@@ -132,5 +142,11 @@ impl ClientMetrics {
     pub(crate) fn count_dropped(&self, labels: [&str; 3], entries: u64, bytes: u64) {
         self.dropped_entries.with(labels).add(entries);
         self.dropped_bytes.with(labels).add(bytes);
+        self.undelivered.add(entries);
+    }
+
+    pub(crate) fn count_blocked(&self, labels: [&str; 2], entries: u64) {
+        self.blocked_lines.with(labels).add(entries);
+        self.undelivered.add(entries);
     }
 }

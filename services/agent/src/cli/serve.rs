@@ -24,6 +24,7 @@ use super::flags::Flags;
 use crate::agent::{Agent, Outside, Shared};
 use crate::collect::{Control, Inspector, Phase};
 use crate::files::OsDisk;
+use crate::metrics::Metrics;
 use crate::pages::{Pages, ReloadRequest};
 use crate::send::{Endpoint, Forwarder, Transport};
 use crate::settings::{PageSettings, Settings};
@@ -55,6 +56,8 @@ pub(super) async fn serve(
     let mut agent = start(flags, &settings, &shared).await?;
     let mut result = listen(flags, &settings.server, &pages).await;
     let mut is_draining = false;
+    // Each reload starts an agent with counts of its own.
+    let mut metrics = vec![agent.metrics.clone()];
     while result.is_ok() {
         let events = [
             shared.scope.failed().map(|failure| Event::Failure(failure.to_string())).boxed(),
@@ -77,6 +80,7 @@ pub(super) async fn serve(
             Event::Reload(request) => {
                 let reloaded;
                 (agent, reloaded) = reload(agent, flags, &pages).await?;
+                metrics.extend(flags.is_set("once").then(|| agent.metrics.clone()));
                 level.set(pages.settings.lock().server.log_level);
                 // The client may have hung up.
                 drop(request.map(|request| request.send(reloaded)));
@@ -84,7 +88,12 @@ pub(super) async fn serve(
         }
     }
     agent.stop().await;
-    result
+    result?;
+    if flags.is_set("once") && metrics.iter().any(Metrics::has_undelivered) {
+        return Err("not all lines were delivered: see the warnings above, and the limits in limits_config"
+            .to_owned());
+    }
+    Ok(())
 }
 
 async fn start(flags: &Flags, settings: &Settings, shared: &Shared) -> Result<Agent, String> {

@@ -240,7 +240,7 @@ impl Sender {
                     info!(host, tenant, attempts = queue.retry.failures + 1, "pushes succeed again");
                 }
             }
-            Verdict::Blocked => self.metrics.blocked_lines.with([host, tenant]).add(batch.rows),
+            Verdict::Blocked => self.metrics.count_blocked([host, tenant], batch.rows),
             Verdict::Refused => {
                 let text = answer.as_ref().map(|response| String::from_utf8_lossy(response.body()));
                 let refused = refused_rows(&text.unwrap_or_default()).unwrap_or(u64::MAX).min(batch.rows);
