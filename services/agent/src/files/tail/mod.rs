@@ -25,6 +25,7 @@ use super::content::Content;
 use super::disk::{Disk, Stat};
 use super::format::Format;
 use super::links::RealPath;
+use super::saved::SAVED;
 use super::tracked::{Outcome, TrackedFile};
 use crate::ledger::{Block, FileState, Imports, Mark, Place};
 
@@ -346,8 +347,10 @@ impl Tail {
             let is_done = !file.is_live && file.content.is_some() && file.unread_bytes() == 0;
             let is_matched = || file.claim.as_ref().is_some_and(|claim| claim.sighting().is_some());
             let is_old = || has_successor && Some(file.state.id) != newest && !is_matched();
+            // Nobody writes to a saved rest.
+            let is_saved = file.stat.identity == SAVED;
             is_done
-                && now.since(file.changed) >= if is_old() { SHORT_LINGER } else { LONG_LINGER }
+                && (is_saved || now.since(file.changed) >= if is_old() { SHORT_LINGER } else { LONG_LINGER })
                 && !is_needed(file.state.id)
         }) {
             self.finish(index);
