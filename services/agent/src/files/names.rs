@@ -6,8 +6,8 @@ use std::path::Path;
 /// Extensions of compressed files.
 const COMPRESSED: [&str; 5] = ["gz", "bz2", "xz", "zst", "lz4"];
 
-/// Seconds since 1970 have this many digits.
-const EPOCH_DIGITS: usize = 10;
+/// Seconds since 1970 have 10 digits, and milliseconds, microseconds and nanoseconds three more each.
+const EPOCH_DIGITS: [usize; 4] = [10, 13, 16, 19];
 
 /// A name from which a file may have been rotated.
 #[derive(Debug)]
@@ -82,7 +82,7 @@ fn is_date(suffix: &str) -> bool {
     let first_digits = suffix.bytes().take_while(u8::is_ascii_digit).count();
     let digits: String = suffix.chars().filter(char::is_ascii_digit).take(8).collect();
     let is_day = digits.len() == 8 && digits.starts_with("20") && ("01"..="12").contains(&&digits[4..6]);
-    (is_day && first_digits >= 4) || (first_digits >= EPOCH_DIGITS && digits.starts_with(['1', '2']))
+    (is_day && first_digits >= 4) || (EPOCH_DIGITS.contains(&first_digits) && digits.starts_with(['1', '2']))
 }
 
 /// Sorts rotated files from old to new. Dates count most, because kubelet's compression changes the modification time.
