@@ -5,7 +5,8 @@
 //! Two files may have the same content. So content only locates the copy of a known file, and at most one for each.
 
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ffi::OsStr;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -42,6 +43,8 @@ pub(super) struct View {
     pub(super) live: Option<Candidate>,
     /// The closed files whose content it had. It may be truncated at any time, so a later comparison could fail.
     in_live: Vec<u64>,
+    /// The open files without a name that have a copy among the rotated files.
+    copied: Vec<u64>,
     /// Oldest first.
     pub(super) others: Vec<Candidate>,
     /// New rotated files that cannot be opened.
@@ -58,7 +61,11 @@ pub(super) struct Search<'a> {
     pub(super) schemes: &'a [String],
     /// Rotated files that a pattern matches. They are read whatever their age.
     pub(super) matched: &'a [(PathBuf, Stat)],
+    /// Their names, without the directory.
+    pub(super) matched_names: &'a BTreeSet<&'a OsStr>,
     pub(super) finished: &'a [Mark],
+    /// Compressed files that expand too much. They are not opened again until they change.
+    pub(super) oversized: &'a BTreeMap<Identity, Stat>,
     /// Older files were rotated before the known ones.
     pub(super) modified: i64,
 }
@@ -81,15 +88,14 @@ impl Search<'_> {
             }
         }
         let listing = self.list(files)?;
-        let is_unchanged = |mark: &Mark| listing.siblings.iter().any(|sibling| is_finished_at(mark, sibling));
-        let missing: Vec<Mark> = self.finished.iter().filter(|mark| !is_unchanged(mark)).copied().collect();
+        let missing = listing.lacks(self.finished);
         let mut unreadable = Vec::new();
         let mut others =
             self.open_others(&listing.siblings, files, &missing, live.as_ref(), &mut unreadable)?;
         find_finished(&missing, &mut others);
         let identities = listing.siblings.iter().map(|sibling| sibling.stat.identity);
         let present = identities.chain(live.as_ref().map(|live| live.stat.identity)).collect();
-        drop_copies_of_vanished(files, &present, &mut others);
+        let copied = drop_copies_of_vanished(files, &present, &mut others);
         if let Some(live) = &mut live {
             let is_known = files.is_empty() || files.iter().any(|file| live.has_inode_of(&file.state.mark));
             for other in &mut others {
@@ -112,7 +118,7 @@ impl Search<'_> {
             live.content.rest();
         }
         let is_stable = is_same_file && is_same_content && self.list(files)?.has_names_of(&listing);
-        Ok(is_stable.then_some(View { live, in_live, others, unreadable, listing }))
+        Ok(is_stable.then_some(View { live, in_live, copied, others, unreadable, listing }))
     }
 
     /// Whether an unknown file must be read. One that only has the inode of a vanished file belongs to somebody else.
@@ -120,17 +126,28 @@ impl Search<'_> {
         (stat.modified >= self.modified && self.is_rotated(path) == Some(true)) || self.is_matched(path)
     }
 
-    /// The stranger that has the content of a file that is gone.
-    pub(super) fn find_stranger<'v>(&self, view: &'v View, mark: &Mark) -> Option<&'v Path> {
-        let is_truncated = view.live.as_ref().is_some_and(|live| live.has_inode_of(mark));
+    /// The stranger that has the content of a file that is gone. `open` is that content, if the file is only deleted.
+    pub(super) fn find_stranger<'v>(
+        &self,
+        view: &'v View,
+        file: &FileState,
+        mut open: Option<&mut Content>,
+    ) -> Option<&'v Path> {
+        let mark = &file.mark;
         // Every file begins with an empty one.
-        for (path, _) in view.listing.strangers.iter().filter(|_| mark.head.length > 0) {
+        if mark.head.length == 0 || view.copied.contains(&file.id) {
+            return None;
+        }
+        let is_truncated = view.live.as_ref().is_some_and(|live| live.has_inode_of(mark));
+        for (path, _) in &view.listing.strangers {
             let Ok(Some(stat)) = self.disk.stat(path) else { continue };
             if self.claims.contains(stat.identity) || !may_be_copy(mark, stat) {
                 continue;
             }
             let Ok(Some(mut stranger)) = self.open(path, is_compressed_name(path)) else { continue };
-            if stranger.matches(mark) || (is_truncated && stranger.is_short_copy(mark)) {
+            if stranger.proves_rotation(file, is_truncated)
+                && open.as_mut().is_none_or(|content| stranger.repeats(content))
+            {
                 return Some(path);
             }
         }
@@ -148,13 +165,14 @@ impl Search<'_> {
     }
 
     fn is_matched(&self, path: &Path) -> bool {
-        self.matched.iter().any(|(matched, _)| matched.file_name() == path.file_name())
+        path.file_name().is_some_and(|name| self.matched_names.contains(name))
     }
 
     fn list(&self, files: &[TrackedFile]) -> io::Result<Listing> {
         let closed = || files.iter().filter(|file| file.content.is_none());
         let mut paths: BTreeSet<PathBuf> = closed().map(|file| file.path().to_owned()).collect();
         paths.extend(self.matched.iter().map(|(path, _)| path.clone()));
+        let inodes: BTreeSet<u64> = closed().map(|file| file.state.mark.inode).collect();
         let own = self.real.path.parent().unwrap_or(&self.real.path);
         let mut directories = self.format.rotated_directories_of(own);
         directories.push(own.to_owned());
@@ -171,7 +189,7 @@ impl Search<'_> {
                 if is_rotated == Some(false) {
                     listing.strangers.push((directory.join(&entry.name), entry.inode));
                 }
-                if is_rotated == Some(true) || closed().any(|file| file.state.mark.inode == entry.inode) {
+                if is_rotated == Some(true) || inodes.contains(&entry.inode) {
                     paths.insert(directory.join(&entry.name));
                 }
             }
@@ -193,25 +211,31 @@ impl Search<'_> {
         let open = files.iter().filter(|file| file.content.is_some());
         let mut seen: BTreeSet<_> =
             open.map(|file| file.stat).chain(live.map(|live| live.stat)).map(|stat| stat.identity).collect();
-        let is_listed = |identity| siblings.iter().any(|sibling| sibling.stat.identity == identity);
+        let listed: BTreeSet<Identity> = siblings.iter().map(|sibling| sibling.stat.identity).collect();
+        let paths: BTreeSet<&OsStr> = siblings.iter().map(|sibling| sibling.path.as_os_str()).collect();
+        let inodes: BTreeSet<u64> = files.iter().map(|file| file.state.mark.inode).collect();
+        let finished: BTreeSet<u64> = self.finished.iter().map(|mark| mark.inode).collect();
         let is_in_place =
-            |identity| is_listed(identity) || live.is_some_and(|live| live.stat.identity == identity);
+            |identity| listed.contains(&identity) || live.is_some_and(|live| live.stat.identity == identity);
         let sought = files.iter().filter(|file| file.content.is_none() || !is_in_place(file.stat.identity));
         let sought: Vec<&Mark> = sought.map(|file| &file.state.mark).chain(missing).collect();
         let mut others = Vec::new();
         for sibling in siblings {
+            if self.oversized.get(&sibling.stat.identity) == Some(&sibling.stat) {
+                continue;
+            }
             let path = &sibling.path;
             let stat = sibling.stat;
             let inode = stat.identity.inode;
-            let is_finished = self.finished.iter().any(|mark| is_finished_at(mark, sibling));
+            let is_finished =
+                finished.contains(&inode) && self.finished.iter().any(|mark| is_finished_at(mark, sibling));
             let is_wanted = stat.modified >= self.modified
                 || self.is_matched(path)
                 || sought.iter().any(|mark| mark.inode == inode || may_be_copy(mark, stat));
-            let is_ours = files.iter().any(|file| file.state.mark.inode == inode);
+            let is_ours = inodes.contains(&inode);
             let is_compressed = is_compressed_name(path);
             // While the original exists, its compression may be incomplete.
-            let has_original =
-                is_compressed && siblings.iter().any(|other| other.path == path.with_extension(""));
+            let has_original = is_compressed && paths.contains(path.with_extension("").as_os_str());
             let is_foreign = self.claims.contains(stat.identity) && !is_ours;
             if !is_wanted || is_finished || has_original || is_foreign || !seen.insert(stat.identity) {
                 continue;
@@ -247,6 +271,18 @@ impl Search<'_> {
 }
 
 impl Listing {
+    /// The finished files that are not here in their last state.
+    fn lacks(&self, finished: &[Mark]) -> Vec<Mark> {
+        let mut by_inode: BTreeMap<u64, Vec<&Sibling>> = BTreeMap::new();
+        for sibling in &self.siblings {
+            by_inode.entry(sibling.stat.identity.inode).or_default().push(sibling);
+        }
+        let is_unchanged = |mark: &Mark| {
+            by_inode.get(&mark.inode).into_iter().flatten().any(|sibling| is_finished_at(mark, sibling))
+        };
+        finished.iter().filter(|mark| !is_unchanged(mark)).copied().collect()
+    }
+
     fn has_names_of(&self, other: &Self) -> bool {
         let is_same = |(a, b): (&Sibling, &Sibling)| a.path == b.path && a.stat.identity == b.stat.identity;
         self.strangers == other.strangers
@@ -256,6 +292,14 @@ impl Listing {
 }
 
 impl View {
+    /// Whether the file at the path is this one, whatever its content.
+    pub(super) fn has_at_path(&self, file: &FileState) -> bool {
+        let is_itself = |live: &Candidate| {
+            live.has_inode_of(&file.mark) && (file.created == 0 || live.has_birth_of(file))
+        };
+        self.live.as_ref().is_some_and(is_itself)
+    }
+
     /// Whether the file at the path only looks like the known one: it was truncated, and got the same bytes again.
     ///
     /// The evidence is a new rotated file that has these bytes, and is not a copy of what the path has now.
@@ -333,12 +377,14 @@ fn find_finished(missing: &[Mark], others: &mut [Candidate]) {
     }
 }
 
-/// An open file that has lost its name is read to its end, so its compressed copy must not be.
+/// An open file that has lost its name is read to its end, so its compressed copy must not be. Returns the
+/// ids of the files that have one.
 fn drop_copies_of_vanished(
     files: &mut [TrackedFile],
     present: &BTreeSet<Identity>,
     others: &mut Vec<Candidate>,
-) {
+) -> Vec<u64> {
+    let mut copied = Vec::new();
     for file in files.iter_mut().filter(|file| !present.contains(&file.stat.identity)) {
         let Some(content) = &mut file.content else { continue };
         let is_copy = |other: &mut Candidate| {
@@ -349,8 +395,10 @@ fn drop_copies_of_vanished(
         };
         if let Some(index) = others.iter_mut().position(is_copy) {
             others.remove(index);
+            copied.push(file.state.id);
         }
     }
+    copied
 }
 
 fn is_finished_at(mark: &Mark, Sibling { path, stat }: &Sibling) -> bool {

@@ -4,6 +4,7 @@
 
 mod doubt;
 mod end;
+mod gaps;
 mod save;
 mod siblings;
 mod update;
@@ -19,11 +20,13 @@ use larch_types::{Monotonic, Timestamp};
 pub(crate) use self::doubt::{Admission, may_be_fresh_copy};
 pub(crate) use self::save::SavePass;
 use self::siblings::Siblings;
+use super::candidate::MAX_HEADER_BYTES;
 use super::claims::Claims;
 use super::content::Content;
 use super::disk::{Disk, Stat};
 use super::format::Format;
 use super::links::RealPath;
+use super::saved::SAVED;
 use super::tracked::{Outcome, TrackedFile};
 use crate::ledger::{Block, FileState, Imports, Mark, Place};
 
@@ -39,10 +42,6 @@ const LONG_LINGER: Duration = Duration::from_secs(300);
 /// they may return compressed.
 const MAX_FINISHED: usize = 1024;
 const RECENT_FINISHED: usize = 16;
-
-/// A file of this size may have nothing but a header, which its writer repeats after a truncation. Ample for the names
-/// of columns or a banner.
-const MAX_HEADER_BYTES: u64 = 4096;
 
 pub(crate) struct Surroundings<'a> {
     pub(crate) disk: &'a dyn Disk,
@@ -64,6 +63,11 @@ pub(crate) struct MissingFile {
     pub(crate) path: PathBuf,
     /// Names the cure too.
     pub(crate) problem: String,
+}
+
+impl MissingFile {
+    /// The reason of a deleted file that was closed early. Only lines that are written after that are lost.
+    pub(crate) const DELETED: &str = "deleted";
 }
 
 pub(crate) struct Tail {
@@ -344,8 +348,10 @@ impl Tail {
             let is_done = !file.is_live && file.content.is_some() && file.unread_bytes() == 0;
             let is_matched = || file.claim.as_ref().is_some_and(|claim| claim.sighting().is_some());
             let is_old = || has_successor && Some(file.state.id) != newest && !is_matched();
+            // Nobody writes to a saved rest.
+            let is_saved = file.stat.identity == SAVED;
             is_done
-                && now.since(file.changed) >= if is_old() { SHORT_LINGER } else { LONG_LINGER }
+                && (is_saved || now.since(file.changed) >= if is_old() { SHORT_LINGER } else { LONG_LINGER })
                 && !is_needed(file.state.id)
         }) {
             self.finish(index);

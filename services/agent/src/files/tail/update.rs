@@ -1,10 +1,10 @@
 //! Brings the files of a tail up to date with a search: finds the known ones again, and adds the others.
 
-use std::ffi::OsStr;
+use std::collections::BTreeSet;
 use std::io;
 use std::os::unix::ffi::OsStrExt;
 
-use super::{MissingFile, Surroundings, Tail};
+use super::{Surroundings, Tail, gaps};
 use crate::files::candidate::Candidate;
 use crate::files::disk::Stat;
 use crate::files::format::Format;
@@ -28,6 +28,8 @@ impl Tail {
 
     pub(super) fn search(&mut self, around: &Surroundings<'_>, adopts: bool) -> io::Result<()> {
         let (matched, finished) = (self.matched.clone(), self.finished.clone());
+        let oversized = self.siblings.oversized.clone();
+        let matched_names = matched.iter().filter_map(|(path, _)| path.file_name()).collect();
         for _ in 0..SEARCH_ATTEMPTS {
             let real = around.disk.resolve(&self.path).unwrap_or_else(|| self.real.clone());
             let Surroundings { disk, format, claims, .. } = *around;
@@ -39,7 +41,9 @@ impl Tail {
                 real: &real,
                 schemes: &schemes,
                 matched: &matched,
+                matched_names: &matched_names,
                 finished: &finished,
+                oversized: &oversized,
                 modified: self.modified,
             };
             let Some(mut view) = search.view(&mut self.files)? else { continue };
@@ -72,7 +76,7 @@ impl Tail {
             if file.content.is_some() && view.shows_truncation(&file.state) {
                 file.content = None;
             }
-            let is_truncated = at_path.is_some_and(|identity| identity.inode == file.state.mark.inode);
+            let is_truncated = view.has_at_path(&file.state);
             let reason = if is_truncated && !file.state.is_deleted { "truncated" } else { "vanished" };
             let mut found = match &file.content {
                 Some(_) => view.live.take_if(|live| live.stat.identity == file.stat.identity),
@@ -86,14 +90,19 @@ impl Tail {
             let is_just_deleted = file.is_live && stat.is_some_and(|stat| stat.is_deleted);
             if is_gone || is_just_deleted {
                 let state = file.state.clone();
-                if search.find_stranger(view, &state.mark).is_some_and(|path| self.learn(path)) {
+                let stranger = search.find_stranger(view, &state, file.content.as_mut());
+                if stranger.is_some_and(|path| self.learn(path)) {
                     return Ok(());
                 }
-                if is_gone && may_have_grown(&state, view, search) {
-                    self.report_gone(&state, reason);
+                if is_gone {
+                    self.missing.extend(gaps::of_gone_file(&state, reason, view, search));
                 }
             }
             let file = &mut self.files[index];
+            // Without a successor or a copy, it was not rotated: it has ended, as the log of a pod does.
+            if stat.is_none() && (at_path.is_some() || found.is_some()) {
+                self.missing.extend(gaps::of_closed_file(&file.state, search));
+            }
             if let Some(rest) = saved_rest(file, found.as_mut().and_then(Candidate::size)) {
                 found = Some(rest);
             }
@@ -121,13 +130,6 @@ impl Tail {
         Ok(())
     }
 
-    fn report_gone(&mut self, file: &FileState, reason: &'static str) {
-        let problem =
-            "neither it nor a copy is found: if rotated files go elsewhere, name that in rotated_directories";
-        let path = OsStr::from_bytes(&file.path).into();
-        self.missing.push(MissingFile { reason, path, problem: problem.to_owned() });
-    }
-
     /// Adds the unknown files.
     fn adopt(&mut self, mut view: View, search: &Search<'_>, around: &Surroundings<'_>) -> io::Result<()> {
         if let Some(newest) = view.others.iter().rposition(|other| other.is_copy && other.known.is_none()) {
@@ -135,9 +137,15 @@ impl Tail {
         }
         for mut other in view.others {
             let is_new = search.is_new(&other.path, other.stat);
+            if !is_new && other.known.is_none() {
+                continue;
+            }
             let size = match other.content.size(other.stat) {
                 Ok(size) => size,
                 Err(error) => {
+                    if error.kind() == io::ErrorKind::FileTooLarge {
+                        self.siblings.oversized.insert(other.stat.identity, other.stat);
+                    }
                     view.unreadable
                         .extend(is_new.then_some((Sibling { path: other.path, stat: other.stat }, error)));
                     continue;
@@ -178,7 +186,8 @@ impl Tail {
         }
         self.files.sort_by_key(|file| file.is_live);
         let siblings = view.listing.siblings;
-        self.forget_finished(|mark| siblings.iter().any(|sibling| sibling.stat.identity.inode == mark.inode));
+        let inodes: BTreeSet<u64> = siblings.iter().map(|sibling| sibling.stat.identity.inode).collect();
+        self.forget_finished(|mark| inodes.contains(&mark.inode));
         self.note_siblings(siblings, view.unreadable);
         Ok(())
     }
@@ -192,20 +201,6 @@ impl Tail {
         self.files.push(file);
         Ok(())
     }
-}
-
-/// Whether a file that is gone may have had more lines than the ledger knows of.
-fn may_have_grown(file: &FileState, view: &View, search: &Search<'_>) -> bool {
-    if file.is_deleted || search.format.compression.is_some() {
-        return false;
-    }
-    // An empty file is read anew, at the path or as one of the new rotated files.
-    let is_at_path = view
-        .live
-        .as_ref()
-        .is_some_and(|live| live.has_inode_of(&file.mark) && (file.created == 0 || live.has_birth_of(file)));
-    let has_successor = view.others.iter().any(|other| search.is_new(&other.path, other.stat));
-    file.mark.head.length > 0 || !(is_at_path || has_successor)
 }
 
 /// The saved rest of a closed file, unless a file of this size has been found that is as long.
