@@ -204,7 +204,7 @@ fn a_broken_request_fails_only_queries_of_its_streams() {
         push_lines(larch, "large", "api", 5);
         push_lines(larch, "large", "batch", 1);
         let broken =
-            r#"{app="batch"} | logfmt | line_format `{{ repeat (add 9999999 (int .n)) "x" }}` |= "xx""#;
+            r#"{app="batch"} | logfmt | line_format `{{ repeat (int (print 999999 .n)) "x" }}` |= "xx""#;
         assert_eq!(delete(larch, "large", broken).status, 204);
         let ask = |query: &str| larch.request("GET", &with_query(RANGE, [("query", query)]), &LARGE, "");
         for _ in ["fresh", "stored"] {

@@ -20,7 +20,6 @@ fn link(folder: &Path, name: &str, owner: u32, target: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[expect(clippy::print_stderr, reason = "a skipped test says so")]
 async fn links_lead_only_to_files_that_their_owner_may_read() {
     if !rustix::process::geteuid().is_root() {
         return eprintln!("skipped: only root can create the files of another user");

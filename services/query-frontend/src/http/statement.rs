@@ -9,7 +9,7 @@ use bytes::Bytes;
 use futures_util::future::{Either, select};
 use larch_api::{ALERT_HISTORY, Bounds, SqlRequest};
 use larch_logql::Memory;
-use larch_proto::sql::{Format, MAX_SCANS, TableBatch, from_engine, to_engine};
+use larch_proto::sql::{Format, MAX_SCANS, Plan, TableBatch, from_engine, to_engine};
 use tokio::sync::mpsc;
 
 use super::execute::{Execution, TableScan};
@@ -84,17 +84,7 @@ async fn serve_engine(
                 if !scans.is_empty() || plan.scans.len() > MAX_SCANS {
                     return Err(SqlError::Protocol("it has too many scans").into());
                 }
-                if matches!(sink, Sink::Rule(_)) && plan.scans.iter().any(|scan| scan.start_ns.is_none()) {
-                    return Err(SqlError::NoStart.into());
-                }
-                scans = execution.open_scans(plan.scans, request).await?;
-                // The history quotes the lines of an alert, which would fire it again.
-                if matches!(sink, Sink::Rule(_)) && !request.statement.text.contains(ALERT_HISTORY.1) {
-                    scans.iter_mut().for_each(TableScan::hide_alert_history);
-                }
-                if let Some((params, bounds)) = execution.record.params.as_mut().zip(time_range(&scans)) {
-                    params.bounds = bounds;
-                }
+                scans = open_scans(execution, plan, request, matches!(sink, Sink::Rule(_))).await?;
             }
             from_engine::Kind::Read(index) => {
                 let scan =
@@ -141,6 +131,26 @@ async fn serve_engine(
         }
         message = engine.receive().await?;
     }
+}
+
+async fn open_scans(
+    execution: &mut Execution<'_>,
+    plan: Plan,
+    request: &SqlRequest,
+    is_rule: bool,
+) -> Result<Vec<TableScan>, ReadError> {
+    if is_rule && plan.scans.iter().any(|scan| scan.start_ns.is_none()) {
+        return Err(SqlError::NoStart.into());
+    }
+    let mut scans = execution.open_scans(plan.scans, request).await?;
+    // The history quotes the lines of an alert, which would fire it again.
+    if is_rule && !request.statement.text.contains(ALERT_HISTORY.1) {
+        scans.iter_mut().for_each(TableScan::hide_alert_history);
+    }
+    if let Some((params, bounds)) = execution.record.params.as_mut().zip(time_range(&scans)) {
+        params.bounds = bounds;
+    }
+    Ok(scans)
 }
 
 async fn send_block(
