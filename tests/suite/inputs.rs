@@ -159,7 +159,8 @@ fn a_push_that_names_a_pipeline_is_stored_with_a_warning() {
 #[test]
 fn keeping_equal_records_shadows_no_field() {
     let server = Server::start("overrides: {u: {keep_equal_records: true}}");
-    assert_eq!(server.call("u", "POST", BULK, "{\"index\":{}}\n{\"push_id\":7}\n").status, 200);
+    let record = json!({"@t": now().to_string(), "push_id": 7});
+    assert_eq!(server.call("u", "POST", BULK, &format!("{{\"index\":{{}}}}\n{record}\n")).status, 200);
     let query = r#"{service_name=~".+"} | json | push_id="7" | larch_push!="""#;
     let answer = server.call("u", "GET", &with_query("/loki/api/v1/query_range", [("query", query)]), "");
     assert!(answer.body.contains("larch_push"), "{answer:?}");
