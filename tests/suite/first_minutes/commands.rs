@@ -14,7 +14,7 @@ const OTHER_PROGRAMS: [&str; 9] =
     ["cargo", "sudo", "docker", "helm", "upgrade", "kubectl", "terraform", "tar", "larch-agent"];
 
 /// Commands that do not run, by a part of their text.
-const EXCUSED: [(&str, &str); 13] = [
+const EXCUSED: [(&str, &str); 14] = [
     ("-access.file", "needs access control; its tests run it"),
     ("larchctl access", "the same"),
     ("larchctl audit", "the same"),
@@ -22,6 +22,7 @@ const EXCUSED: [(&str, &str); 13] = [
     ("LARCH_TOKEN_FILE=", "the same"),
     ("larchctl whoami", "the same"),
     ("larchctl bucket", "needs a bucket; the tests of services/bucket run it"),
+    ("sso.example.com", "needs Keycloak; `cargo xtask keycloak` runs it"),
     ("[--addr URL]", "shows an optional flag"),
     ("larch -demo", "never ends; its tests run it"),
     ("larchctl tail", "never ends; the tests of larchctl run it"),
