@@ -1,6 +1,7 @@
 //! Compares random operations with a map.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use larch_testkit::sim::SimDir;
 use larch_wal::Dir;
@@ -63,7 +64,13 @@ impl Model {
     }
 
     async fn restart(&mut self, cache: TestCache) {
-        cache.stop().await;
+        // A stop writes the queue, which may evict. The next cache does not count that.
+        cache.scope.close(Duration::from_secs(5)).await.unwrap();
+        if cache.metric("evictions_total") > self.evictions {
+            self.certain.clear();
+            self.offered_at_once.clear();
+        }
+        drop(cache);
         self.cache = TestCache::open(self.bounds, &self.dir).await;
         self.evictions = 0;
         if self.cache.metric("evictions_total") > 0 {
