@@ -54,7 +54,9 @@ def read_rows(rows, types):
 
 def difference(got, wanted, is_sorted):
     def key(row):
-        return [f"{round(value, 6) + 0.0:.6g}" if isinstance(value, float) else repr(value) for value in row]
+        # Rounding errors must not decide the order before a later column does. The exact values decide last.
+        rounded = [f"{round(value, 6) + 0.0:.6g}" if isinstance(value, float) else repr(value) for value in row]
+        return rounded, [value for value in row if isinstance(value, float)]
 
     def is_same(a, b):
         if isinstance(a, float) and isinstance(b, float):
