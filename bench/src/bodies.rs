@@ -31,7 +31,8 @@ pub(crate) struct Program {
 
 pub(crate) fn read(file: &str) -> Result<Vec<Bytes>> {
     let data = fs::read(file).map_err(|error| format!("read {file}: {error}"))?;
-    let (mut rest, mut bodies) = (data.as_slice(), Vec::new());
+    let mut rest = data.as_slice();
+    let mut bodies = Vec::new();
     while let Some((len, behind)) = rest.split_first_chunk() {
         let body;
         (body, rest) = behind
@@ -57,7 +58,8 @@ pub(crate) fn encode(programs: &[Program], max_mib: f64) -> Result<Vec<Vec<u8>>>
         programs.iter().flat_map(|program| &program.lines).map(Vec::len).sum::<usize>().div_ceil(PUSH_BYTES);
     let mut bodies = Vec::new();
     for push in (0..pushes).take((max_mib * MIB) as usize / PUSH_BYTES) {
-        let (host, mut request) = (push % HOSTS, Vec::new());
+        let host = push % HOSTS;
+        let mut request = Vec::new();
         let env = if host == 0 { "staging" } else { "prod" };
         let start = START_SECONDS + DAY_SECONDS * push as u64 / pushes as u64;
         for Program { label, lines } in programs {
@@ -103,7 +105,8 @@ pub(crate) fn put_stream<'a>(
     let mut stream = Vec::new();
     bytes::encode(1, &labels.into_bytes(), &mut stream);
     for (since_1970, line) in rows {
-        let (mut time, mut entry) = (Vec::new(), Vec::new());
+        let mut time = Vec::new();
+        let mut entry = Vec::new();
         uint64::encode(1, &since_1970.as_secs(), &mut time);
         uint64::encode(2, &since_1970.subsec_nanos().into(), &mut time);
         bytes::encode(1, &time, &mut entry);

@@ -27,7 +27,8 @@ const MAX_POLLS: u32 = 2400;
 
 pub(crate) fn run(binary: &str, file: &str, folder: &Path) -> Result<()> {
     fs::create_dir(folder).map_err(|error| format!("make {}: {error}", folder.display()))?;
-    let (before, after) = (folder.join("before"), folder.join("after"));
+    let before = folder.join("before");
+    let after = folder.join("after");
     fill(binary, file, &before)?;
     if !Command::new("cp").arg("-R").args([&before, &after]).status()?.success() {
         return Err(format!("cannot copy {}", before.display()).into());

@@ -179,7 +179,8 @@ impl Options {
             }
             return Push::new("wide".to_owned(), &streams);
         }
-        let (tenant, part) = (number % self.tenants, number / self.tenants);
+        let tenant = number % self.tenants;
+        let part = number / self.tenants;
         let lines = self.lines.div_ceil(PUSHES_A_TENANT);
         let spread = SECONDS_AN_HOUR / (lines * PUSHES_A_TENANT).max(1);
         let rows: Vec<String> =

@@ -83,7 +83,8 @@ fn value(line: &str) -> Option<f64> {
 
 /// Returns the number of files and their total size.
 pub(crate) fn count_files(dir: &Path) -> Result<(u64, u64)> {
-    let (mut count, mut bytes) = (0, 0);
+    let mut count = 0;
+    let mut bytes = 0;
     let mut dirs = vec![dir.to_owned()];
     while let Some(dir) = dirs.pop() {
         for entry in

@@ -50,7 +50,8 @@ pub(crate) fn write(sources: &[Source], folder: &Path) -> io::Result<()> {
 fn files(path: &str) -> Vec<PathBuf> {
     let start = Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(path);
     assert!(start.exists(), "{path} does not exist: correct it in fuzz/src");
-    let (mut found, mut open) = (Vec::new(), vec![start]);
+    let mut found = Vec::new();
+    let mut open = vec![start];
     while let Some(path) = open.pop() {
         match fs::read_dir(&path) {
             Ok(entries) => open.extend(entries.flatten().map(|entry| entry.path())),
@@ -113,7 +114,8 @@ pub(crate) fn pushes() -> Vec<Vec<u8>> {
 pub(crate) fn otlp() -> Vec<Vec<u8>> {
     let text = field(1, b"shop");
     let attribute = |value: &[u8]| [field(1, b"service.name"), field(2, value)].concat();
-    let (list, map) = (field(5, &field(1, &text)), field(6, &field(1, &attribute(&text))));
+    let list = field(5, &field(1, &text));
+    let map = field(6, &field(1, &attribute(&text)));
     let double = [&[0x21][..], &1.5_f64.to_le_bytes()].concat();
     let mut all = Vec::new();
     for value in [text, vec![0x10, 1], vec![0x18, 42], double, list, map, field(7, b"bytes")] {

@@ -51,6 +51,7 @@ pub fn check_against_list(what: &str, outcomes: &[(String, Option<String>)], lis
         }
     }
     problems.extend(unmet.iter().map(|id| format!("{id} is listed, and there is no such case")));
-    let (count, all) = (problems.len(), outcomes.len());
+    let count = problems.len();
+    let all = outcomes.len();
     assert!(problems.is_empty(), "{what}: {count} of {all} cases:\n{}", problems.join("\n"));
 }

@@ -45,7 +45,8 @@ fn difference(clients: &mut [Client], case: &Value, own_tenant: &str, now: Times
         Ok(answer) => answer,
         Err(error) => return Some(format!("no answer: {error}")),
     };
-    let (wanted, count) = (&case["expect"], clients.len());
+    let wanted = &case["expect"];
+    let count = clients.len();
     if let Some(difference) = odd_head(&answer, path) {
         return Some(difference);
     }
@@ -65,7 +66,8 @@ fn difference(clients: &mut [Client], case: &Value, own_tenant: &str, now: Times
 
 /// Checks the headers of a response, and that it has no unexpected body.
 fn odd_head(answer: &HttpResponse, path: &str) -> Option<String> {
-    let (content_type, sniffing) = (answer.header("content-type"), answer.header("x-content-type-options"));
+    let content_type = answer.header("content-type");
+    let sniffing = answer.header("x-content-type-options");
     let is_fine = match answer.status {
         204 => content_type.is_none() && answer.body.is_empty(),
         401 => content_type == Some(TEXT) && sniffing == Some("nosniff"),

@@ -58,7 +58,8 @@ impl StoreServer {
         let mut builder =
             S3ServiceBuilder::new(s3s_fs::FileSystem::new(files.path()).expect("a store of files"));
         builder.set_auth(SimpleAuth::from_single(ACCESS_KEY, SECRET_KEY));
-        let (service, switch) = (builder.build(), Switch(Arc::default()));
+        let service = builder.build();
+        let switch = Switch(Arc::default());
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build();
         let runtime = runtime.expect("a runtime");
         let listener = runtime.block_on(TcpListener::bind("127.0.0.1:0")).expect("a port");

@@ -42,7 +42,8 @@ fn each_line_arrives_once_despite_rotations_kills_and_an_outage() {
     let mut random = StdRng::seed_from_u64(SEED);
     machine.write("renamed.log");
     machine.write("truncated.log");
-    let (mut larch, mut agent) = (Some(machine.start_larch()), machine.start_agent());
+    let mut larch = Some(machine.start_larch());
+    let mut agent = machine.start_agent();
     machine.check(larch.as_ref().expect("it runs"));
     for round in 0..ROTATIONS {
         machine.write("renamed.log");
@@ -76,11 +77,13 @@ fn each_line_arrives_once_despite_rotations_kills_and_an_outage() {
 #[test]
 fn it_takes_over_from_promtail_and_reloads() {
     let mut machine = Machine::new();
-    let (log, positions) = (machine.path("app.log"), machine.path("positions.yaml"));
+    let log = machine.path("app.log");
+    let positions = machine.path("positions.yaml");
     fs::write(&log, "sent by Promtail\n").expect("write the log");
     fs::write(&positions, format!("positions:\n  {}: \"17\"\n", log.display())).expect("write the positions");
     machine.write("app.log");
-    let (larch, mut agent) = (machine.start_larch(), machine.start_agent());
+    let larch = machine.start_larch();
+    let mut agent = machine.start_agent();
     machine.check(&larch);
     agent.get_until("/ready", |answer| answer.status == 200);
     assert!(agent.get("/targets").body.contains("app.log"));

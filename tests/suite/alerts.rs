@@ -75,7 +75,8 @@ fn alerts_and_samples_survive_a_crash() {
     let rules = folder.path().join("rules/fake");
     std::fs::create_dir_all(&rules).expect("a folder for rules");
     std::fs::write(rules.join("checkout.yaml"), RULES).expect("a rule file");
-    let (alertmanager, prometheus) = (Receiver::start(), Receiver::start());
+    let alertmanager = Receiver::start();
+    let prometheus = Receiver::start();
     // Samples must wait on disk.
     prometheus.set_status(503);
 
@@ -242,11 +243,13 @@ fn samples_and_alerts_follow_a_redirect_without_their_credentials() {
     let write = |old| remote_write(&format!("url: 'http://me:secret@{old}/old', headers: {{X-Key: secret}}"));
     let notify = |old| format!("alertmanager_url: 'http://me:secret@{old}'");
     for (status, is_samples) in [(307, true), (308, false)] {
-        let (folder, new) = (tempfile::tempdir().expect("a folder"), Receiver::start());
+        let folder = tempfile::tempdir().expect("a folder");
+        let new = Receiver::start();
         let old = Receiver::redirecting(status, &format!("http://{}/new", new.address()));
         let ruler = if is_samples { write(old.address()) } else { notify(old.address()) };
         let _larch = start_firing(folder.path(), &ruler);
-        let (before, after) = (first_request(&old), first_request(&new));
+        let before = first_request(&old);
+        let after = first_request(&new);
         assert!(before.head.contains("authorization: basic "), "{}", before.head);
         assert!(after.head.starts_with("post /new ") && after.head.contains("x-scope-orgid: fake"));
         assert!(!after.head.contains("authorization") && !after.head.contains("secret"), "{}", after.head);
@@ -256,7 +259,8 @@ fn samples_and_alerts_follow_a_redirect_without_their_credentials() {
 
 #[test]
 fn samples_wait_while_a_redirect_cannot_be_followed() {
-    let (elsewhere, foreign) = (Receiver::start(), Receiver::start());
+    let elsewhere = Receiver::start();
+    let foreign = Receiver::start();
     foreign.set_status(401);
     let to = |receiver: &Receiver| format!("http://{}/", receiver.address());
     for (status, location, follows) in [
@@ -287,7 +291,8 @@ fn samples_go_through_the_proxy() {
         ("http", "post http://metrics.invalid/write ", true),
         ("https", "connect metrics.invalid:443 ", false),
     ] {
-        let (folder, proxy) = (tempfile::tempdir().expect("a folder"), Receiver::start());
+        let folder = tempfile::tempdir().expect("a folder");
+        let proxy = Receiver::start();
         let client = format!(
             "url: '{scheme}://me:secret@metrics.invalid/write', proxy_url: 'http://larch:secret@{}', \
              tls_config: {{insecure_skip_verify: true}}",
@@ -303,7 +308,8 @@ fn samples_go_through_the_proxy() {
 
 #[test]
 fn the_log_of_samples_and_named_targets_have_metrics() {
-    let (folder, prometheus) = (tempfile::tempdir().expect("a folder"), Receiver::start());
+    let folder = tempfile::tempdir().expect("a folder");
+    let prometheus = Receiver::start();
     let client = format!("url: 'http://{}/write', name: mimir", prometheus.address());
     let larch = start_firing(folder.path(), &remote_write(&client));
     first_request(&prometheus);
@@ -318,7 +324,8 @@ fn the_log_of_samples_and_named_targets_have_metrics() {
 /// The alert is not due again for an hour, so only a retry can deliver it.
 #[test]
 fn a_refused_notification_is_sent_again() {
-    let (folder, alertmanager) = (tempfile::tempdir().expect("a folder"), Receiver::start());
+    let folder = tempfile::tempdir().expect("a folder");
+    let alertmanager = Receiver::start();
     alertmanager.set_status(503);
     let ruler = format!("resend_delay: 1h, alertmanager_url: 'http://{}'", alertmanager.address());
     let _larch = start_firing(folder.path(), &ruler);

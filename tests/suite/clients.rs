@@ -85,7 +85,8 @@ fn many_clients_of_two_tenants() {
     let both = [("large", load.large_clients), ("small", load.small_clients)];
     let together = run(larch.address(), &both, load.lasts, end);
     if matches!(load.lasts, Lasts::Time(_)) {
-        let (before, beside) = (p99(&alone, "small"), p99(&together, "small"));
+        let before = p99(&alone, "small");
+        let beside = p99(&together, "small");
         println!("{} queries alone, {} together", alone.len(), together.len());
         println!("p99 of the small tenant: {before:?} alone, {beside:?} beside the large one");
         println!("p99 of the large tenant: {:?}", p99(&together, "large"));
@@ -107,7 +108,8 @@ fn push(larch: &ServerProcess, tenant: &str, rows: usize, end: Timestamp) {
         for row in first..(first + BATCH).min(rows) {
             let time = end.minus(Span::from_nanos(apart * (rows - row) as i64));
             let status = if row % 50 == 0 { 500 } else { 200 };
-            let (took, size) = (row * 7919 % 1000, row * 104_729 % 65_536);
+            let took = row * 7919 % 1000;
+            let size = row * 104_729 % 65_536;
             let line =
                 format!("level=info status={status} took={took}ms size={size} path=/api/v1/orders/{row}");
             streams[row % 8].push(json!([time.nanos().to_string(), line]));
@@ -163,7 +165,8 @@ fn ask(
         let (path, query) = QUERIES[round % QUERIES.len()];
         // Makes queries unique, because identical concurrent queries share one result.
         let start = end.minus(Span::from_mins(60)).minus(Span::from_millis((round * 64 + number) as i64));
-        let (start, end) = (start.nanos().to_string(), end.nanos().to_string());
+        let start = start.nanos().to_string();
+        let end = end.nanos().to_string();
         let parameters = [
             ("query", query),
             ("match[]", query),

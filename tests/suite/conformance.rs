@@ -50,7 +50,8 @@ fn recorded_answers_come_back_from_sealed_rows() {
     command.args(["-ingester.sealing.min-size=1B", "-ingester.sealing.cpu-share=1"]);
     let larch = ServerProcess::start(command);
     larch.get_until("/ready", |answer| answer.status == 200);
-    let (rows, mut random) = (recorded_rows(), StdRng::seed_from_u64(1));
+    let rows = recorded_rows();
+    let mut random = StdRng::seed_from_u64(1);
     for number in 0..rows.len() {
         push_batches(&mut larch.client(), rows[number..=number].iter());
         if random.random_bool(0.5) {
@@ -214,7 +215,8 @@ fn recorded_answers_come_back_after_a_rebuild_and_a_restore() {
         let command = command.current_dir(folder.path()).args(arguments).arg("-config.file=larch.yaml");
         command.output().expect("larchctl starts")
     };
-    let (queries, batches) = (RecordedQueries::read(), recorded_rows());
+    let queries = RecordedQueries::read();
+    let batches = recorded_rows();
     let mut random = StdRng::seed_from_u64(1);
     let flush = |larch: &ServerProcess| assert_eq!(larch.request("POST", "/flush/all", &[], "").status, 204);
     let push = |larch: &ServerProcess, part| {

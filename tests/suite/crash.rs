@@ -137,7 +137,8 @@ fn flush(address: SocketAddr) {
 
 impl Sender {
     fn new(id: usize, begin: Timestamp) -> Self {
-        let (acknowledged, unanswered) = (BTreeSet::new(), BTreeSet::new());
+        let acknowledged = BTreeSet::new();
+        let unanswered = BTreeSet::new();
         Self { id, begin, next: 0, acknowledged, unanswered, again: None }
     }
 
@@ -221,7 +222,8 @@ fn check_all(larch: &ServerProcess, senders: &[Sender], when: &str) {
 /// Counts how often each line of a client is returned.
 fn rows(larch: &ServerProcess, sender: &Sender) -> BTreeMap<String, usize> {
     let query = format!(r#"{{job="crash"}} |= "client-{} ""#, sender.id);
-    let (start, end) = (sender.begin.nanos().to_string(), end(sender).nanos().to_string());
+    let start = sender.begin.nanos().to_string();
+    let end = end(sender).nanos().to_string();
     let limit = QUERY_LIMIT.to_string();
     let parameters = [("query", query.as_str()), ("start", &start), ("end", &end), ("limit", &limit)];
     let answer = ask(larch, &with_query("/loki/api/v1/query_range", parameters));

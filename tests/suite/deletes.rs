@@ -46,7 +46,8 @@ fn check_fields_and_patterns(larch: &ServerProcess, users: &[&str], rows_each: u
         let body = larch.get(&with_query(path, [("query", r#"{app="shop"}"#), ("field", "user")])).body;
         serde_json::from_str(&body).expect(&body)
     };
-    let (fields, rows) = (get("/larch/api/v1/fields"), rows_each * users.len() as u64);
+    let fields = get("/larch/api/v1/fields");
+    let rows = rows_each * users.len() as u64;
     let values: Vec<Value> = users.iter().map(|user| json!({"value": user, "rows": rows_each})).collect();
     assert_eq!(fields["data"]["rows"], rows, "{fields}");
     assert_eq!(fields["data"]["fields"][0]["values"], json!(values), "{fields}");
@@ -63,7 +64,8 @@ fn check_fields_and_patterns(larch: &ServerProcess, users: &[&str], rows_each: u
 #[test]
 fn deleted_lines_have_no_fields_and_no_patterns() {
     let folder = tempfile::tempdir().expect("a folder");
-    let (larch, time) = (start_server(folder.path()), now().nanos() - 60_000_000_000);
+    let larch = start_server(folder.path());
+    let time = now().nanos() - 60_000_000_000;
     let push = |from: i64| {
         let mut values = Vec::new();
         for n in from..from + 80 {
@@ -80,7 +82,8 @@ fn deleted_lines_have_no_fields_and_no_patterns() {
     push(80);
     check_fields_and_patterns(&larch, &["ann", "bob"], 80);
 
-    let (query, start) = (r#"{app="shop"} |= "bob""#, (time / 1_000_000_000 - 1).to_string());
+    let query = r#"{app="shop"} |= "bob""#;
+    let start = (time / 1_000_000_000 - 1).to_string();
     let created = larch.request("POST", &with_query(DELETE, [("query", query), ("start", &start)]), &[], "");
     assert_eq!(created.status, 204, "{}", created.body);
     check_fields_and_patterns(&larch, &["ann"], 80);

@@ -72,7 +72,8 @@ fn documented() -> Vec<DocumentedMetric> {
     let path =
         Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the repository").join("docs/metrics.md");
     let page = std::fs::read_to_string(path).expect("the page");
-    let (mut rows, mut section) = (Vec::new(), "");
+    let mut rows = Vec::new();
+    let mut section = "";
     for line in page.lines() {
         section = line.strip_prefix("## ").unwrap_or(section);
         if !line.starts_with("| `") {

@@ -49,7 +49,9 @@ fn exchange(address: SocketAddr, request: &str) -> std::io::Result<(u16, String)
 /// Returns the status and the body.
 fn read(stream: &mut BufReader<TcpStream>) -> std::io::Result<(u16, String)> {
     let invalid = |text: &str| std::io::Error::new(std::io::ErrorKind::InvalidData, text.to_owned());
-    let (mut status, mut length, mut is_chunked) = (None, 0, false);
+    let mut status = None;
+    let mut length = 0;
+    let mut is_chunked = false;
     loop {
         let mut line = String::new();
         if stream.read_line(&mut line)? == 0 {

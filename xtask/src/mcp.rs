@@ -26,7 +26,8 @@ pub(crate) fn run(root: &Path) -> Result<bool, Failure> {
     if !built.map_err(|e| Failure::because("start cargo build", e))?.success() {
         return Ok(false);
     }
-    let (folder, port) = (TemporaryFolder::new()?, free_port()?);
+    let folder = TemporaryFolder::new()?;
+    let port = free_port()?;
     write(&folder.path.join("larch.yaml"), SETTINGS)?;
     let mut server = start_larch(&larch, &folder.path, port)?;
     let status = Command::new("python3")

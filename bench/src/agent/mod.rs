@@ -66,7 +66,8 @@ pub(crate) fn run(binary: &str, arguments: &[&str]) -> Result<()> {
 
 /// All lines exist before the start. The last twentieth does not count for the rate, because it waits for a full batch.
 fn backlog(collector: Collector<'_>, rounds: u64) -> Result<String> {
-    let (trial, lines) = (Trial::start(collector, rounds)?, rounds * PODS);
+    let trial = Trial::start(collector, rounds)?;
+    let lines = rounds * PODS;
     let rate = trial.wait_for(lines - lines / 20)? as f64 / trial.started.elapsed().as_secs_f64();
     trial.wait_for_exactly(lines)?;
     let efficiency = lines as f64 / cpu_time(trial.child.id()).as_secs_f64();
@@ -78,7 +79,8 @@ fn steady(collector: Collector<'_>, seconds: u64) -> Result<String> {
     let mut trial = Trial::start(collector, 1)?;
     trial.wait_for(PODS)?;
     let rounds = seconds * STEADY_LINES_PER_SECOND / PODS;
-    let (start, cpu_before) = (Instant::now(), cpu_time(trial.child.id()));
+    let start = Instant::now();
+    let cpu_before = cpu_time(trial.child.id());
     for round in 0..rounds {
         let due = Duration::from_secs(seconds).mul_f64(round as f64 / rounds as f64);
         std::thread::sleep(due.saturating_sub(start.elapsed()));
@@ -150,11 +152,13 @@ impl Trial {
 
     /// Returns the number of lines that have arrived.
     fn wait_for(&self, lines: u64) -> Result<u64> {
-        let (mut arrived, mut progress) = (0, Instant::now());
+        let mut arrived = 0;
+        let mut progress = Instant::now();
         while arrived < lines {
             std::thread::sleep(Duration::from_millis(5));
             if self.surroundings.lines() > arrived {
-                (arrived, progress) = (self.surroundings.lines(), Instant::now());
+                arrived = self.surroundings.lines();
+                progress = Instant::now();
             } else if progress.elapsed() > PATIENCE {
                 let log = fs::read_to_string(self.folder.path().join("log"))?;
                 return Err(format!("only {arrived} of {lines} lines arrived:\n{log}").into());

@@ -19,7 +19,8 @@ pub(super) struct Surroundings {
 impl Surroundings {
     pub(super) fn start() -> Result<Self> {
         let listener = TcpListener::bind("127.0.0.1:0")?;
-        let (address, lines) = (listener.local_addr()?, Arc::new(AtomicU64::new(0)));
+        let address = listener.local_addr()?;
+        let lines = Arc::new(AtomicU64::new(0));
         let counter = Arc::clone(&lines);
         std::thread::spawn(move || {
             for connection in listener.incoming().flatten() {

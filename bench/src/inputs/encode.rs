@@ -31,10 +31,12 @@ pub(super) fn records(batch: usize) -> Vec<Record> {
     let record = |_| {
         // As in JavaScript, several records have the same millisecond.
         millis += random.below(2) as u64;
-        let (method, status) =
-            (random.pick(&["GET", "GET", "POST"]), random.pick_skewed(&[200, 201, 404, 500]));
+        let method = random.pick(&["GET", "GET", "POST"]);
+        let status = random.pick_skewed(&[200, 201, 404, 500]);
         let url = format!("/api/{}/{}", random.pick(&["orders", "carts", "crates"]), random.skewed(100_000));
-        let (flow, took, user) = (random.hex(32), random.latency(20.0), random.skewed(10_000));
+        let flow = random.hex(32);
+        let took = random.latency(20.0);
+        let user = random.skewed(10_000);
         let mut properties = format!(
             r#""service":"{service}","flowId":"{flow}","method":"{method}","url":"{url}","status":{status},"tookMs":{took:.1},"user":{{"id":{user},"plan":"basic"}}"#
         );

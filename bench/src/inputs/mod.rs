@@ -123,7 +123,8 @@ fn report(cases: &[&Case], runs: &[Vec<f64>], records: usize) {
     let total = |place: usize| runs.iter().map(|run| run[place]).sum::<f64>();
     println!("| {records} records | µs per record | ratio | in each run | target |\n|---|--:|--:|---|--:|");
     for (place, case) in cases.iter().enumerate() {
-        let (micros, ratio) = (total(place) * 1e6 / (records * runs.len()) as f64, total(place) / total(0));
+        let micros = total(place) * 1e6 / (records * runs.len()) as f64;
+        let ratio = total(place) / total(0);
         let each: Vec<_> = runs.iter().map(|run| format!("{:.3}", run[place] / run[0])).collect();
         let target = match case.target {
             Some(target) if ratio > target => format!("{target:.2}, missed"),

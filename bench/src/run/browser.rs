@@ -37,7 +37,8 @@ pub(super) fn first_view(
         }
     };
     let end = i64::try_from(dataset.range.end)?;
-    let (from, to) = (Timestamp::from_secs(end - VIEW_SECONDS), Timestamp::from_secs(end));
+    let from = Timestamp::from_secs(end - VIEW_SECONDS);
+    let to = Timestamp::from_secs(end);
     let url = format!("http://{}/ui/?from={from}&to={to}", larch.target.address);
     let step = progress.step("first view".to_owned(), 1);
     let output = Command::new("node")

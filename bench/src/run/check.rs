@@ -30,14 +30,16 @@ pub(super) fn check(
     match query.kind {
         Kind::Logs(_) => check_rows(query, expected, result),
         Kind::Count | Kind::P99(_) | Kind::Volume | Kind::VolumeRange => {
-            let (mut found, mut wanted) = (samples(result)?, expected.samples());
+            let mut found = samples(result)?;
+            let mut wanted = expected.samples();
             found.retain(|key, _| times.contains(&key.millis));
             wanted.retain(|key, _| times.contains(&key.millis));
             check_samples(wanted.keys().chain(found.keys()), &found, &wanted)
         }
         Kind::TopTen => {
             // Any of the series with equal counts may be chosen.
-            let (found, wanted) = (samples(result)?, expected.samples());
+            let found = samples(result)?;
+            let wanted = expected.samples();
             check_samples(found.keys(), &found, &wanted)?;
             let counts: Vec<f64> = found.into_values().collect();
             same("the counts", &largest(counts, usize::MAX), &largest(wanted.into_values().collect(), 10))
@@ -159,7 +161,8 @@ pub(super) fn check_samples<'a>(
     wanted: &BTreeMap<SampleKey, f64>,
 ) -> Result<()> {
     for key in keys {
-        let (found, wanted) = (found.get(key), wanted.get(key));
+        let found = found.get(key);
+        let wanted = wanted.get(key);
         if !found.zip(wanted).is_some_and(|(found, wanted)| (found - wanted).abs() <= wanted * TOLERANCE) {
             return Err(
                 format!("{{{}}} at {} ms: {found:?} instead of {wanted:?}", key.series, key.millis).into()

@@ -45,7 +45,9 @@ pub(super) fn burst(
         systems.iter().map(|system| Measurement::new(system.name)).collect();
     for _ in 0..runs {
         for (system, measurement) in systems.iter().zip(&mut measurements) {
-            let (target, meter, start) = (system.target, system.meter()?, Instant::now());
+            let target = system.target;
+            let meter = system.meter()?;
+            let start = Instant::now();
             let answers = in_parallel(dataset.burst.len(), |number| {
                 target.ask(&dataset.burst[number].query, &dataset.range)
             })?;
@@ -113,9 +115,11 @@ fn refresh_panels(
     let step = progress.step(format!("dashboard of {}", system.name), VIEWERS * REFRESHES as usize + PUSHES);
     let panels: Vec<&Case> =
         dataset.cases.iter().filter(|case| PANELS.contains(&case.query.name.as_str())).collect();
-    let (target, end) = (system.target, dataset.range.end);
+    let target = system.target;
+    let end = dataset.range.end;
     let range = end - RANGE_SECONDS..end + HOUR_SECONDS;
-    let (meter, start) = (system.meter()?, Instant::now());
+    let meter = system.meter()?;
+    let start = Instant::now();
     let wait_until = |due: Duration| sleep(due.saturating_sub(start.elapsed()));
     let activities: Vec<Activity<'_>> = in_parallel(VIEWERS + 1, |number| {
         let mut activity = Activity::default();
@@ -135,10 +139,12 @@ fn refresh_panels(
         }
         Ok(activity)
     })?;
-    let (cpu, peak_mib) = (meter.cpu()?, meter.peak_mib());
+    let cpu = meter.cpu()?;
+    let peak_mib = meter.peak_mib();
     system.flush()?;
     system.settle(&step)?;
-    let (mut measurement, mut push_millis) = (Measurement::new(system.name), Vec::new());
+    let mut measurement = Measurement::new(system.name);
+    let mut push_millis = Vec::new();
     for activity in activities {
         push_millis.extend(activity.push_millis);
         for (case, answer) in activity.answers {

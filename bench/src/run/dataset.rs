@@ -163,7 +163,8 @@ impl Dataset {
         let (pushes, totals) = write_pushes(recipe, &batches, &queries, &file, &step)?;
         let mut cases: Vec<Case> =
             queries.into_iter().map(|query| Case { query, expected: Expected::default() }).collect();
-        let (mut rows, mut bytes) = (0, 0);
+        let mut rows = 0;
+        let mut bytes = 0;
         for part in totals {
             rows += part.rows;
             bytes += part.bytes;
@@ -193,14 +194,16 @@ fn write_pushes(
 ) -> Result<(Vec<Range<u64>>, Vec<Totals>)> {
     let count = std::thread::available_parallelism()?.get().min(MAX_THREADS);
     scope(|scope| {
-        let (mut threads, mut receivers) = (Vec::new(), Vec::new());
+        let mut threads = Vec::new();
+        let mut receivers = Vec::new();
         for thread in 0..count {
             let (sender, receiver) = sync_channel::<Vec<u8>>(PENDING_PUSHES);
             let own = batches.clone().skip(thread).step_by(count);
             threads.push(scope.spawn(move || generate_batches(recipe, own, queries, &sender)));
             receivers.push(receiver);
         }
-        let (mut pushes, mut offset) = (Vec::new(), 0_u64);
+        let mut pushes = Vec::new();
+        let mut offset = 0_u64;
         for receiver in receivers.iter().cycle().take(batches.len()) {
             // A thread that has failed returns its error below.
             let Ok(body) = receiver.recv() else { break };

@@ -158,7 +158,8 @@ pub(super) fn batch(random: &Random, times: Range<u64>) -> Vec<Row> {
         }
     }
     let max_gap = MAX_GAP_NANOS.min((times.end - times.start) / MAX_ROWS);
-    let (mut rows, mut bytes) = (Vec::new(), 0);
+    let mut rows = Vec::new();
+    let mut bytes = 0;
     while bytes < BATCH_BYTES {
         let burst = &mut bursts[random.pick(&turns)];
         burst.time += 1 + random.below(max_gap as usize) as u64;
@@ -238,7 +239,8 @@ fn logfmt_line(random: &Random, row: &mut Row) -> String {
 
 /// Fills in placeholders: `<500>` is a number below 500, `<hex8>` has eight digits, and `<a|b>` is one of the two.
 fn expand(random: &Random, row: &mut Row, template: &str) -> String {
-    let (mut text, mut rest) = (String::with_capacity(2 * template.len()), template);
+    let mut text = String::with_capacity(2 * template.len());
+    let mut rest = template;
     while let Some((literal, tail)) = rest.split_once('<')
         && let Some((name, tail)) = tail.split_once('>')
     {

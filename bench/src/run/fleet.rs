@@ -79,7 +79,8 @@ static ID_NAMES: LazyLock<[String; 24]> = LazyLock::new(|| NOUNS.map(|noun| form
 /// The rows of one push, in the order of their times. No two have the same time.
 pub(super) fn batch(random: &Random, times: Range<u64>) -> Vec<Row> {
     let nanos_per_byte = ((times.end - times.start) / BATCH_BYTES as u64).max(2);
-    let (mut rows, mut bytes) = (Vec::new(), 0);
+    let mut rows = Vec::new();
+    let mut bytes = 0;
     while bytes < BATCH_BYTES {
         let jitter = 1 + random.below(nanos_per_byte as usize - 1) as u64;
         let time = times.start + bytes as u64 * nanos_per_byte + jitter;
@@ -121,8 +122,11 @@ fn new_row(random: &Random, time: u64) -> Row {
 
 /// Nested JSON. The row gets all of its fields.
 fn json_line(random: &Random, row: &mut Row, status: usize) -> String {
-    let (site, level, ts) = (random.skewed(120), row.level, row.date_time('T', 3));
-    let (noun, verb) = (NOUNS[site % 24], VERBS[site % 14]);
+    let site = random.skewed(120);
+    let level = row.level;
+    let ts = row.date_time('T', 3);
+    let noun = NOUNS[site % 24];
+    let verb = VERBS[site % 14];
     let [a, b, c, d, e] = [8, 4, 3, 3, 12].map(|len| random.hex(len));
     let mut line = format!(
         r#"{{"level":"{}","ts":"{}","caller":"{}","request_id":"{}""#,
@@ -176,7 +180,8 @@ fn access_line(random: &Random, row: &mut Row, status: usize) -> String {
         path += &format!("?q={}+{}&sort={}", noun(), random.pick_skewed(&VERBS), noun());
     }
     let [browser, platform] = random.pick_skewed(&AGENTS);
-    let (method, status) = (row.field("method", random.pick_skewed(&METHODS)), row.field("status", status));
+    let method = row.field("method", random.pick_skewed(&METHODS));
+    let status = row.field("status", status);
     let line = format!(
         "{address} - - [{:02}/Oct/2026:{} +0000] \"{method} {path} HTTP/1.1\" {status} {} \
          \"https://shop.example.org/{}\" \"{browser}{}{platform}\" {:.3} [shop-{}-80] {}",
@@ -208,13 +213,15 @@ fn otel_line(random: &Random, row: &mut Row, status: usize) -> String {
         ("telemetry_sdk_language", "nodejs".to_owned()),
         ("service_version", "2.31.7".to_owned()),
     ];
-    let (noun, verb) = (random.pick_skewed(&NOUNS), random.pick_skewed(&VERBS));
+    let noun = random.pick_skewed(&NOUNS);
+    let verb = random.pick_skewed(&VERBS);
     format!("{noun} {verb} by {}", random.pick_skewed(&GIVEN_NAMES))
 }
 
 fn logfmt_line(random: &Random, row: &mut Row) -> String {
     let site = random.skewed(80);
-    let (noun, verb) = (NOUNS[site % 24], VERBS[site % 14]);
+    let noun = NOUNS[site % 24];
+    let verb = VERBS[site % 14];
     let duration = Duration::from_secs_f64(random.latency(0.02));
     row.fields.push(("duration_ns", duration.as_nanos().to_string()));
     let caller = row.field("caller", format!("{noun}.go:{}", 35 + 3 * site));
@@ -235,7 +242,8 @@ fn logfmt_line(random: &Random, row: &mut Row) -> String {
 /// Errors have a stack trace of 20 to 59 frames.
 fn java_line(random: &Random, row: &Row) -> String {
     let site = random.skewed(200);
-    let (noun, verb) = (NOUNS[site % 24], VERBS[site % 14]);
+    let noun = NOUNS[site % 24];
+    let verb = VERBS[site % 14];
     let mut line = format!(
         "{} {:>5} 1 --- [nio-8080-exec-{}] o.e.shop.{noun}.{}Manager : {noun} {} got {verb} for {} {} in {:.0} ms",
         row.date_time(' ', 3),
@@ -250,7 +258,9 @@ fn java_line(random: &Random, row: &Row) -> String {
     if row.level == "error" {
         line += &format!("\njava.lang.IllegalStateException: {}", random.pick_skewed(&FAULTS));
         for frame in site..site + 20 + site % 40 {
-            let (package, class, method) = (NOUNS[frame % 24], NOUNS[frame % 23], VERBS[frame % 14]);
+            let package = NOUNS[frame % 24];
+            let class = NOUNS[frame % 23];
+            let method = VERBS[frame % 14];
             let number = 15 + frame * 13 % 400;
             line += &format!(
                 "\n\tat org.example.shop.{package}.{class}Adapter.{method}({class}Adapter.java:{number})"

@@ -33,7 +33,8 @@ pub(super) fn store(
     progress: &Progress,
 ) -> Result<IngestCost> {
     let step = progress.step(format!("push {} to {}", workload.name(), system.name), dataset.pushes.len());
-    let (meter, start) = (system.meter()?, Instant::now());
+    let meter = system.meter()?;
+    let start = Instant::now();
     let millis = push(system, workload, dataset, &step)?;
     system.flush()?;
     let wall = start.elapsed();
@@ -71,7 +72,8 @@ pub(super) fn push(
     dataset: &Dataset,
     step: &Step<'_>,
 ) -> Result<Vec<f64>> {
-    let (target, next) = (system.target, AtomicUsize::new(0));
+    let target = system.target;
+    let next = AtomicUsize::new(0);
     let millis: Vec<Vec<f64>> = in_parallel(CLIENTS, |_| {
         let mut millis = Vec::new();
         while let Some(position) = dataset.pushes.get(next.fetch_add(1, Ordering::Relaxed)) {

@@ -33,7 +33,8 @@ const QUERIES: [(&str, &str); 5] = [
 pub(crate) fn compare_lines(larch: &str, baseline: &str, dir: &Path) -> Result<()> {
     let binaries =
         [(LARCH, larch), (BASELINE, baseline)].map(|(name, path)| Binary { name, path: path.to_owned() });
-    let (progress, mut report) = (Progress::new(), Report::default());
+    let progress = Progress::new();
+    let mut report = Report::default();
     progress.catch_signals()?;
     let mut totals = empty_columns();
     for program in bodies::read_programs(dir)? {
@@ -63,7 +64,8 @@ fn empty_columns() -> [Figures; 2] {
 
 fn measure(binaries: &[Binary; 2], program: &Program, step: &Step<'_>) -> Result<[Figures; 2]> {
     let pushes = bodies::encode(std::slice::from_ref(program), f64::INFINITY)?;
-    let (mut systems, mut columns) = (Vec::new(), empty_columns());
+    let mut systems = Vec::new();
+    let mut columns = empty_columns();
     for (binary, column) in binaries.iter().zip(&mut columns) {
         let system = System::start(binary)?;
         let meter = system.meter()?;
@@ -82,7 +84,8 @@ fn measure(binaries: &[Binary; 2], program: &Program, step: &Step<'_>) -> Result
         }
         // The kind sets only the endpoint and the limit, which metric queries ignore.
         let query = Query::new(name, Kind::Logs(1000), ALL, logql, "");
-        let (mut millis, mut results) = ([Vec::new(), Vec::new()], [Vec::new(), Vec::new()]);
+        let mut millis = [Vec::new(), Vec::new()];
+        let mut results = [Vec::new(), Vec::new()];
         for _ in 0..DEFAULT_RUNS {
             for (number, system) in systems.iter().enumerate() {
                 let answer = system.target.ask(&query, &(START_SECONDS..START_SECONDS + DAY_SECONDS))?;

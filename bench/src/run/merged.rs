@@ -32,7 +32,8 @@ pub(super) fn merge_all(
     progress: &Progress,
     report: &mut Report,
 ) -> Result<Vec<System>> {
-    let (mut merged, mut rows) = (Vec::new(), Vec::new());
+    let mut merged = Vec::new();
+    let mut rows = Vec::new();
     for (binary, system) in binaries.iter().zip(systems) {
         if system.target.is_peer {
             merged.push(system);
@@ -45,7 +46,8 @@ pub(super) fn merge_all(
         wait_for_merges(&system, &step)?;
         // The first merge may begin before the meter does.
         let cpu_seconds = cpu_time(system.pid()).as_secs_f64();
-        let (read, written) = (system.metric(READ_BYTES)?, system.metric(WRITTEN_BYTES)?);
+        let read = system.metric(READ_BYTES)?;
+        let written = system.metric(WRITTEN_BYTES)?;
         let raw_mb = dataset.bytes as f64 / 1e6 * read / stored;
         rows.push(vec![
             cell("server", system.name),
@@ -66,16 +68,19 @@ pub(super) fn merge_all(
 
 /// Waits for a whole round that merges nothing.
 fn wait_for_merges(system: &System, step: &Step<'_>) -> Result<()> {
-    let (mut last_read, mut last_busy_round) = (0.0, 0.0);
+    let mut last_read = 0.0;
+    let mut last_busy_round = 0.0;
     for _ in 0..MAX_POLLS {
         sleep(POLL_INTERVAL);
         step.check_signals()?;
         if system.metric("larch_compactor_failures_total")? > 0.0 {
             return Err(format!("the compactor of {} has reported failures", system.name).into());
         }
-        let (rounds, read) = (system.metric(ROUNDS)?, system.metric(READ_BYTES)?);
+        let rounds = system.metric(ROUNDS)?;
+        let read = system.metric(READ_BYTES)?;
         if read > last_read {
-            (last_read, last_busy_round) = (read, rounds + 1.0);
+            last_read = read;
+            last_busy_round = rounds + 1.0;
         } else if rounds > last_busy_round {
             return Ok(());
         }

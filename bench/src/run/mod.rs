@@ -94,10 +94,12 @@ fn describe_setup(options: &Options) -> Result<Vec<String>> {
     for binary in &options.binaries {
         versions.push(binary.version()?);
     }
-    let (cpus, memory) = (fs::read_to_string("/proc/cpuinfo")?, fs::read_to_string("/proc/meminfo")?);
+    let cpus = fs::read_to_string("/proc/cpuinfo")?;
+    let memory = fs::read_to_string("/proc/meminfo")?;
     let model = value_of(&cpus, "model name").unwrap_or(std::env::consts::ARCH);
     let kib: u64 = value_of(&memory, "MemTotal").unwrap_or_default().trim_end_matches(" kB").parse()?;
-    let (cores, recipe) = (std::thread::available_parallelism()?, options.recipes[0]);
+    let cores = std::thread::available_parallelism()?;
+    let recipe = options.recipes[0];
     let mut sizes = Vec::new();
     for other in options.recipes.iter().filter(|other| other.workload == recipe.workload) {
         sizes.push(size_name(other.bytes));

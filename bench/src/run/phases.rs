@@ -29,7 +29,8 @@ pub(super) struct Benchmark<'a> {
 impl Benchmark<'_> {
     /// Returns the figures of Larch that depend on the size.
     pub(super) fn run(&self, report: &mut Report) -> Result<Vec<Figure>> {
-        let (workload, progress) = (self.recipe.workload, self.progress);
+        let workload = self.recipe.workload;
+        let progress = self.progress;
         let has = |phase: Phase| self.options.phases.contains(&phase) && phase.uses(workload);
         if has(Phase::Fresh) {
             self.fresh(report)?;
@@ -38,7 +39,8 @@ impl Benchmark<'_> {
             return Ok(Vec::new());
         }
         let dataset = self.generate(self.recipe.bytes)?;
-        let (mut systems, mut costs) = (Vec::new(), Vec::new());
+        let mut systems = Vec::new();
+        let mut costs = Vec::new();
         for binary in &self.options.binaries {
             let system = System::start(binary)?;
             costs.push(ingest::store(&system, workload, &dataset, progress)?);
@@ -50,7 +52,8 @@ impl Benchmark<'_> {
             let title = self.title(&format!("pushes against {}", other.figures.name), &dataset);
             report.add_ratios(&title, "From the table above.", &costs[0].figures, &other.figures);
         }
-        let (mut figures, note) = (costs[0].figures.values.clone(), "Caches are warm after the first run.");
+        let mut figures = costs[0].figures.values.clone();
+        let note = "Caches are warm after the first run.";
         if has(Phase::Stored) {
             let timings = self.warm("stored rows", note, &systems, &dataset, report)?;
             report.panels.extend(self.panel(&dataset, &costs, &timings));
@@ -140,7 +143,9 @@ impl Benchmark<'_> {
         dataset: &'d Dataset,
         report: &mut Report,
     ) -> Result<Vec<Timing<'d>>> {
-        let (title, cases, runs) = (self.title(subject, dataset), self.cases(dataset), self.options.runs);
+        let title = self.title(subject, dataset);
+        let cases = self.cases(dataset);
+        let runs = self.options.runs;
         let step =
             self.progress.step(format!("query {subject} of {}", self.recipe.workload.name()), cases.len());
         let mut timings = Vec::new();
@@ -211,7 +216,8 @@ impl Benchmark<'_> {
     }
 
     fn title(&self, subject: &str, dataset: &Dataset) -> String {
-        let (mib, millions) = (dataset.bytes as f64 / MIB, dataset.rows as f64 / 1e6);
+        let mib = dataset.bytes as f64 / MIB;
+        let millions = dataset.rows as f64 / 1e6;
         format!("{}: {subject} ({mib:.0} MiB, {millions:.2} million rows)", self.recipe.workload.name())
     }
 }

@@ -99,10 +99,8 @@ fn draw_panel(body: &mut String, panel: &Panel, axis: Axis, top: f64) -> f64 {
     let length = ROW_HEIGHT * panel.comparisons.len() as f64;
     for exponent in axis.low..=axis.high {
         let millis = 10_f64.powi(exponent);
-        let (x, label) = (
-            axis.x(millis),
-            if exponent < 3 { format!("{millis} ms") } else { format!("{} s", millis / 1000.0) },
-        );
+        let x = axis.x(millis);
+        let label = if exponent < 3 { format!("{millis} ms") } else { format!("{} s", millis / 1000.0) };
         body.push_str(&text(x, y, "faint middle", &label));
         body.push_str(&format!("<path class=\"grid\" d=\"M{x:.0} {}v{length}\"/>\n", y + 5.0));
     }
@@ -120,10 +118,12 @@ fn draw_panel(body: &mut String, panel: &Panel, axis: Axis, top: f64) -> f64 {
             }
             _ => ("faint", "as fast".to_owned()),
         };
-        let (larch, peer) = (larch.map(|millis| axis.x(millis)), peer.map(|millis| axis.x(millis)));
+        let larch = larch.map(|millis| axis.x(millis));
+        let peer = peer.map(|millis| axis.x(millis));
         body.push_str(&text(MARGIN, y, "name", name));
         if let Some((one, other)) = larch.zip(peer) {
-            let (x, width) = (one.min(other), (one - other).abs());
+            let x = one.min(other);
+            let width = (one - other).abs();
             body.push_str(&format!(
                 "<rect class=\"{class} gap\" x=\"{x:.0}\" y=\"{}\" width=\"{width:.0}\" height=\"4\"/>\n",
                 y - 6.0

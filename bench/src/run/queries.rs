@@ -52,8 +52,10 @@ pub(super) fn of_fleet(rows: &[Row]) -> Option<Vec<Query>> {
         let mut rows = rows.iter().filter(|row| row.get("namespace") == Some(namespace));
         rows.find_map(|row| row.rare_value.clone())
     };
-    let (address, email) = (rare("ingress")?, rare("shop")?);
-    let (trace, uuid) = (first_value(rows, "trace_id")?, first_value(rows, "request_id")?);
+    let address = rare("ingress")?;
+    let email = rare("shop")?;
+    let trace = first_value(rows, "trace_id")?;
+    let uuid = first_value(rows, "request_id")?;
     let logs = |name: &str, selector: Selector, logql: &str, logsql: &str| {
         Query::new(name, Kind::Logs(1000), selector, logql, logsql)
     };
@@ -93,14 +95,16 @@ fn fleet_metrics() -> Vec<Query> {
     let p99 = r#"quantile_over_time(0.99, $ | json | http_route!="" | unwrap http_duration_ms [1h]) by (http_route)"#;
     let peer_p99 = "$ http.route:* | stats by (_time:1h, http.route) quantile(0.99, http.duration_ms) n";
     let slow = "$ | unpack_logfmt fields (caller, duration) | filter duration:>100ms";
-    let (status, peer_status) =
-        (r#"$ | pattern `<_> HTTP/1.1" <status> <_>`"#, r#"$ | extract `HTTP/1.1" <status> `"#);
-    let (method, peer_method) =
-        (r#"$ | regexp `"(?P<method>[A-Z]+) /`"#, r#"$ | extract_regexp `"(?P<method>[A-Z]+) /`"#);
-    let (refusals, peer_refusals) =
-        ("$ | http_response_status_code >= 400", "$ http_response_status_code:>=400");
-    let (errors, peer_errors) = ("$ | json | http_status >= 500", "$ http.status:>=500");
-    let (exceptions, peer_exceptions) = (r#"$ |= "IllegalStateException""#, "$ IllegalStateException");
+    let status = r#"$ | pattern `<_> HTTP/1.1" <status> <_>`"#;
+    let peer_status = r#"$ | extract `HTTP/1.1" <status> `"#;
+    let method = r#"$ | regexp `"(?P<method>[A-Z]+) /`"#;
+    let peer_method = r#"$ | extract_regexp `"(?P<method>[A-Z]+) /`"#;
+    let refusals = "$ | http_response_status_code >= 400";
+    let peer_refusals = "$ http_response_status_code:>=400";
+    let errors = "$ | json | http_status >= 500";
+    let peer_errors = "$ http.status:>=500";
+    let exceptions = r#"$ |= "IllegalStateException""#;
+    let peer_exceptions = "$ IllegalStateException";
     let words = r#"$ |~ "(?i)timeout|refused""#;
     let peer_words = "$ (i(timeout) or i(refused) or error:i(timeout) or error:i(refused))";
     vec![
@@ -182,16 +186,19 @@ pub(super) fn of_dense(rows: &[Row]) -> Option<Vec<Query>> {
     let all = "sum by (job) (count_over_time($[5m]))";
     let all =
         Query::new("count all by job", Kind::Count, JOBS, all, "$ | stats by (_time:5m, job) count() n");
-    let (error, peer_error) = (r#"$ |= "error""#, r#"$ (_msg:"error" or level:"error")"#);
-    let (any_case, peer_any_case) = (r#"$ |~ "(?i)error""#, r#"$ (_msg:i("error") or level:i("error"))"#);
-    let (regex, peer_regex) =
-        (r#"$ |~ "Failed password.*from \\d+""#, r#"$ ~"Failed password.*from [0-9]+""#);
+    let error = r#"$ |= "error""#;
+    let peer_error = r#"$ (_msg:"error" or level:"error")"#;
+    let any_case = r#"$ |~ "(?i)error""#;
+    let peer_any_case = r#"$ (_msg:i("error") or level:i("error"))"#;
+    let regex = r#"$ |~ "Failed password.*from \\d+""#;
+    let peer_regex = r#"$ ~"Failed password.*from [0-9]+""#;
     let p99 = "quantile_over_time(0.99, $ | json | unwrap duration_ms [1h]) by (app)";
     let peer_p99 = "$ | stats by (_time:1h, app) quantile(0.99, duration_ms) n";
     let top = "topk(10, sum by (user_id) (count_over_time($ | json | keep user_id [24h])))";
     let peer_top = "$ | stats by (user_id) count() n | sort by (n) desc | limit 10";
     let top = Query::new("json, top users", Kind::TopTen, CHECKOUT, top, peer_top);
-    let (pattern, peer_pattern) = (r#"$ | pattern "[<_>] [<lvl>] <_>""#, r#"$ | extract "] [<lvl>]""#);
+    let pattern = r#"$ | pattern "[<_>] [<lvl>] <_>""#;
+    let peer_pattern = r#"$ | extract "] [<lvl>]""#;
     Some(vec![
         logs("needle: one trace id", ENVS, &trace, &format!("$ trace_id:{trace:?}")),
         logs("needle: absent", ENVS, absent, &format!("$ (_msg:{absent:?} or trace_id:{absent:?})")),

@@ -76,7 +76,8 @@ pub(super) fn find<'a>(pairs: &'a Pairs, name: &str) -> Option<&'a str> {
 /// Encodes rows as protobuf in a snappy block. No label needs escapes.
 pub(super) fn encode(rows: &[Row]) -> Result<Vec<u8>> {
     let mut streams: BTreeMap<&Pairs, Vec<u8>> = BTreeMap::new();
-    let (mut entry, mut part) = (Vec::<u8>::new(), Vec::<u8>::new());
+    let mut entry = Vec::<u8>::new();
+    let mut part = Vec::<u8>::new();
     for row in rows {
         entry.clear();
         part.clear();

@@ -59,7 +59,8 @@ pub(super) fn warm<'a>(
 pub(super) fn cold(binary: &Binary, writer: &System, case: &Case, range: &Range<u64>) -> Result<Measurement> {
     let store = SlowStore::start(&writer.folder.path().join(STORE))?;
     let system = System::start_larch(binary, &store.settings(), &[COLD_ROLES])?;
-    let (mut measurement, before) = (Measurement::new(binary.name), store.requests());
+    let mut measurement = Measurement::new(binary.name);
+    let before = store.requests();
     run_once(&system, case, range, &mut measurement)?;
     measurement.requests = (store.requests() - before) as f64;
     Ok(measurement)
@@ -68,7 +69,8 @@ pub(super) fn cold(binary: &Binary, writer: &System, case: &Case, range: &Range<
 pub(super) fn add_table(report: &mut Report, title: &str, note: &str, timings: &[Timing<'_>]) {
     let mut rows = Vec::new();
     for Timing { case, measurements } in timings {
-        let (mut row, larch) = (vec![cell("query", &case.query.name)], &measurements[0]);
+        let mut row = vec![cell("query", &case.query.name)];
+        let larch = &measurements[0];
         for one in measurements {
             row.push(number_cell(&format!("{} ms", one.system), one.median()));
         }
@@ -101,8 +103,11 @@ pub(super) fn add_table(report: &mut Report, title: &str, note: &str, timings: &
 
 /// Compares Larch with the server at the position `other`. `timings` is not empty.
 pub(super) fn summary_row(timings: &[Timing<'_>], other: usize) -> Cells {
-    let (mut logarithms, mut slower, mut unanswered) = (Vec::new(), Vec::new(), Vec::new());
-    let (mut larch_total, mut other_total) = (0.0_f64, 0.0_f64);
+    let mut logarithms = Vec::new();
+    let mut slower = Vec::new();
+    let mut unanswered = Vec::new();
+    let mut larch_total = 0.0_f64;
+    let mut other_total = 0.0_f64;
     for Timing { case, measurements } in timings {
         let name = case.query.name.as_str();
         if OUTSIDE_MEAN.contains(&name) {
@@ -147,7 +152,8 @@ pub(super) fn needle_rows(larch: &System, dataset: &Dataset, timings: &[Timing<'
         return Ok(Vec::new());
     }
     // The plan of a query would count a chunk once for each piece that it overlaps.
-    let (start, end) = (dataset.range.start, dataset.range.end);
+    let start = dataset.range.start;
+    let end = dataset.range.end;
     let all_streams = larch_client::percent_encode(r#"{service_name=~".+"}"#);
     let path = format!("/loki/api/v1/index/stats?query={all_streams}&start={start}&end={end}");
     let all_chunks = serde_json::from_str::<Value>(&larch.target.call("GET", &path)?)?["chunks"].as_f64();

@@ -108,7 +108,8 @@ impl Drop for SlowStore {
 fn add_files(dir: &Path, prefix: &str, objects: &mut BTreeMap<String, Object>) -> Result<()> {
     for entry in fs::read_dir(dir)? {
         let entry = entry?;
-        let (key, metadata) = (format!("{prefix}{}", entry.file_name().display()), entry.metadata()?);
+        let key = format!("{prefix}{}", entry.file_name().display());
+        let metadata = entry.metadata()?;
         if metadata.is_file() {
             let modified = Timestamp::try_from(metadata.modified()?)?;
             objects
@@ -139,7 +140,8 @@ fn read_request(reader: &mut BufReader<&TcpStream>) -> Result<Request> {
     let mut lines = reader.by_ref().lines();
     let first = lines.next().ok_or("the connection is closed")??;
     let mut words = first.split(' ');
-    let (method, target) = (words.next().unwrap_or_default(), words.next().unwrap_or_default());
+    let method = words.next().unwrap_or_default();
+    let target = words.next().unwrap_or_default();
     let (path, parameters) = target.split_once('?').unwrap_or((target, ""));
     // The path is `/BUCKET/KEY`.
     let key = percent_decode(path.splitn(3, '/').nth(2).unwrap_or_default())?;
@@ -201,7 +203,8 @@ fn respond(request: Request, bucket: &Bucket) -> Result<Response> {
 /// Lists all keys on one page.
 fn list(objects: &BTreeMap<String, Object>, values: &BTreeMap<String, String>) -> String {
     let [prefix, after] = ["prefix", "start-after"].map(|name| values.get(name).map_or("", String::as_str));
-    let (mut text, mut folders) = (String::new(), BTreeSet::new());
+    let mut text = String::new();
+    let mut folders = BTreeSet::new();
     for (key, Object { len, modified, .. }) in objects {
         let Some(rest) = key.strip_prefix(prefix).filter(|_| key.as_str() > after) else { continue };
         if let Some((folder, _)) = rest.split_once('/').filter(|_| values.contains_key("delimiter")) {

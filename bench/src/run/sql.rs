@@ -63,7 +63,8 @@ impl Languages<'_> {
     }
 
     fn measure(&self, case: &Case, statement: &str) -> Result<[Measurement; 2]> {
-        let (mut logql, mut sql) = (Measurement::new("LogQL"), Measurement::new("SQL"));
+        let mut logql = Measurement::new("LogQL");
+        let mut sql = Measurement::new("SQL");
         for run in 0..self.runs {
             // No language is always the first.
             for is_sql in [run % 2 == 1, run % 2 == 0] {
@@ -124,7 +125,8 @@ pub(super) fn statement(query: &Query) -> Option<String> {
 }
 
 fn table_row(case: &Case, measurements: &[Measurement; 2], report: &mut Report) -> Cells {
-    let (Case { query, expected }, [logql, sql]) = (case, measurements);
+    let Case { query, expected } = case;
+    let [logql, sql] = measurements;
     let (rows, required) = match query.kind {
         Kind::Logs(_) => (expected.newest.len(), query.is_needle().then_some(MAX_NEEDLE_RATIO)),
         kind => (expected.sql_samples(query).len(), (kind == Kind::Count).then_some(MAX_COUNT_RATIO)),

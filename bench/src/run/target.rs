@@ -58,7 +58,8 @@ impl Target {
 
     /// Asks Larch for a range of seconds.
     pub(super) fn ask_sql(self, statement: &str, range: &Range<u64>) -> Result<Answer> {
-        let (start, end) = (range.start.to_string(), range.end.to_string());
+        let start = range.start.to_string();
+        let end = range.end.to_string();
         let path = with_query("/larch/api/v1/sql", [("query", statement), ("start", &start), ("end", &end)]);
         self.send("GET", &path, &[TENANT, NO_CACHE], b"")
     }
@@ -93,7 +94,8 @@ impl Target {
 
     /// Each request has its own connection, so that none is closed for being idle while another server has its turn.
     fn send(self, method: &str, path: &str, headers: &[(&str, &str)], body: &[u8]) -> Result<Answer> {
-        let (client, request) = (connect(self.address)?, build_request(method, path, headers, body));
+        let client = connect(self.address)?;
+        let request = build_request(method, path, headers, body);
         let start = Instant::now();
         let response = client.wait(client.send(request))?;
         let millis = start.elapsed().as_secs_f64() * 1000.0;

@@ -63,7 +63,8 @@ fn the_phases_name_existing_queries() {
 
 #[test]
 fn the_summary_names_slower_and_failed_queries() {
-    let (dataset, mut timings) = (generate(Workload::Fleet, 1), Vec::new());
+    let dataset = generate(Workload::Fleet, 1);
+    let mut timings = Vec::new();
     for (name, millis, verdict) in [
         ("newest 1000", [40.0, 10.0], Verdict::Right),
         ("needle: uuid", [4.0, 2.0], Verdict::Right),

@@ -92,7 +92,8 @@ impl Access {
         let keeper = self.keeper.clone();
         let prefix = self.host.settings.server.http_path_prefix.trim_end_matches('/').to_owned();
         Some(Arc::new(move |request, next| {
-            let (route, keeper) = (route_of(&request, &prefix), keeper.clone());
+            let route = route_of(&request, &prefix);
+            let keeper = keeper.clone();
             Box::pin(async move {
                 match keeper {
                     Some(keeper) => Box::pin(keeper.guard(&route, request, next)).await,
@@ -110,11 +111,13 @@ impl Access {
             provider.start(scope);
         }
 
-        let (file, settings) = (Arc::clone(&keeper.authenticator.file), self.settings.clone());
+        let file = Arc::clone(&keeper.authenticator.file);
+        let settings = self.settings.clone();
         let reload = move || AccessFile::read(&settings.file).map(|new| file.store(Arc::new(new)));
         FileWatch::new(env, metrics, "access", vec![self.settings.file.clone().into()], reload).spawn(scope);
 
-        let (keeper, stop) = (Arc::clone(keeper), scope.clone());
+        let keeper = Arc::clone(keeper);
+        let stop = scope.clone();
         scope.spawn("follow revocations and budgets", async move {
             let work = join(keeper.authenticator.stored.refresh_forever(), keeper.budgets.save_forever());
             stop.until_cancelled(Box::pin(work)).await;

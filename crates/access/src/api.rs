@@ -76,7 +76,8 @@ async fn create(keeper: &Gatekeeper, caller: &Principal, body: &[u8]) -> Result<
     }
     let env = &keeper.authenticator.env;
     let (text, drawn) = KeyRecord::draw(&env.random);
-    let (creator, created) = (Some(caller.name.clone()), Some(env.clock.now().to_string()));
+    let creator = Some(caller.name.clone());
+    let created = Some(env.clock.now().to_string());
     let record = KeyRecord { name, grants, expires, daily_scanned_bytes, creator, created, ..drawn };
     let key = record.compile().map_err(invalid)?;
     if key.expires.is_some_and(|expiry| expiry <= env.clock.now()) {
@@ -94,10 +95,11 @@ async fn create(keeper: &Gatekeeper, caller: &Principal, body: &[u8]) -> Result<
 }
 
 async fn list(keeper: &Gatekeeper) -> Result<Response, Denial> {
-    let (file, stored) = (keeper.authenticator.file.load_full(), &keeper.authenticator.stored);
+    let file = keeper.authenticator.file.load_full();
+    let stored = &keeper.authenticator.stored;
     let failed = |error: StoredError| failed("list the keys", &error);
-    let (ids, revoked) =
-        (stored.list("keys").await.map_err(failed)?, stored.list("revoked").await.map_err(failed)?);
+    let ids = stored.list("keys").await.map_err(failed)?;
+    let revoked = stored.list("revoked").await.map_err(failed)?;
     let is_revoked = |id: CredentialId| revoked.contains(&id) || file.denied.contains(&id.to_string());
 
     let mut keys = Vec::new();

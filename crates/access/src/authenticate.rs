@@ -171,7 +171,8 @@ impl Authenticator {
             }
             Identity::Certificate(name) => (name, file.certificates.get(name).ok_or_else(removed)?, None),
         };
-        let (name, grants) = (name.clone(), Arc::clone(grants));
+        let name = name.clone();
+        let grants = Arc::clone(grants);
         Ok(Principal { identity, name, hash, expires: None, grants, daily_scanned_bytes: None })
     }
 

@@ -128,7 +128,8 @@ impl Budgets {
     }
 
     async fn read_others(&self, account: &Account) -> Result<u64, StoreError> {
-        let (day, id) = (account.day.to_string(), account.id.to_string());
+        let day = account.day.to_string();
+        let id = account.id.to_string();
         let page = self.store.list(&Folder::access(&["scanned", &day, &id]), None, MAX_PROCESSES).await?;
         let mut keys = Vec::new();
         for object in page.objects.iter().filter(|object| object.name != self.process) {

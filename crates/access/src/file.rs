@@ -87,8 +87,8 @@ impl AccessFile {
             problem.path = problem.path.trim_start_matches('.').to_owned();
             problem.to_string()
         };
-        let (empty, node) =
-            (parse_yaml(path, "").map_err(describe)?, parse_yaml(path, text).map_err(describe)?);
+        let empty = parse_yaml(path, "").map_err(describe)?;
+        let node = parse_yaml(path, text).map_err(describe)?;
         let (text, unknown) = read_over(&empty, &node, &IgnoredKeys::default(), "").map_err(describe)?;
         if let Some(problem) = unknown.into_iter().next() {
             return Err(describe(problem));

@@ -49,7 +49,8 @@ pub fn vouch(head: &mut Parts) -> bool {
 pub(crate) fn take_identity(head: &mut Parts, secrets: &Secrets, now: Timestamp) -> Option<Identity> {
     let header = head.headers.remove(IDENTITY)?;
     let (payload, signature) = header.to_str().ok()?.split_once('.')?;
-    let (text, signature) = (signed_text(head, payload), BASE64.decode(signature).ok()?);
+    let text = signed_text(head, payload);
+    let signature = BASE64.decode(signature).ok()?;
     let verifies = |key: &[u8; 32]| {
         hmac::verify(&hmac::Key::new(hmac::HMAC_SHA256, key), text.as_bytes(), &signature).is_ok()
     };
@@ -84,7 +85,8 @@ mod tests {
 
     #[test]
     fn a_signature_is_valid_for_one_request_and_a_short_time() {
-        let (identity, time) = (Identity::User("grafana".to_owned()), Timestamp::from_secs(1000));
+        let identity = Identity::User("grafana".to_owned());
+        let time = Timestamp::from_secs(1000);
         let mut sent = head("GET", "/loki/api/v1/delete?a=b");
         assert!(!vouch(&mut sent));
         sent.extensions.insert(Voucher {
@@ -99,7 +101,8 @@ mod tests {
             received.headers = sent.headers.clone();
             take_identity(&mut received, secrets, Timestamp::from_secs(secs))
         };
-        let (same, other) = (file(1).secrets, file(2).secrets);
+        let same = file(1).secrets;
+        let other = file(2).secrets;
         let rotated = Secrets { current: other.current.clone(), previous: vec![same.current.clone()] };
         assert_eq!(receive("GET", "/loki/api/v1/delete?a=b", &same, 1001), Some(identity.clone()));
         assert_eq!(receive("GET", "/loki/api/v1/delete?a=b", &rotated, 1001), Some(identity));

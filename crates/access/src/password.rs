@@ -76,7 +76,8 @@ impl Password {
 
 impl PasswordChecker {
     pub(crate) fn new(env: Env) -> Self {
-        let (turns, places) = (Arc::new(Semaphore::new(MAX_HASHES)), Semaphore::new(MAX_WAITING));
+        let turns = Arc::new(Semaphore::new(MAX_HASHES));
+        let places = Semaphore::new(MAX_WAITING);
         Self { env, turns, places, verified: Mutex::default(), misses: Mutex::default() }
     }
 
@@ -107,7 +108,8 @@ impl PasswordChecker {
         let _place = self.places.try_acquire().map_err(|_| busy())?;
         let turn = Arc::clone(&self.turns).acquire_owned().await.map_err(|_| busy())?;
         if !was_verified() {
-            let (hash, given) = (Arc::clone(password), attempt.password.to_owned());
+            let hash = Arc::clone(password);
+            let given = attempt.password.to_owned();
             let verify =
                 move || (Argon2::default().verify_password(given.as_bytes(), &hash.hash).is_ok(), turn);
             let (matches, _turn) =
@@ -124,7 +126,8 @@ impl PasswordChecker {
     }
 
     fn admit(&self, sender: &Sender, is_known: bool) -> Result<(), Denial> {
-        let (mut misses, now) = (self.misses.lock(), self.env.clock.monotonic());
+        let mut misses = self.misses.lock();
+        let now = self.env.clock.monotonic();
         if misses.since.is_none_or(|since| now.since(since) >= WINDOW) {
             *misses = Misses { since: Some(now), counts: BTreeMap::new() };
         }

@@ -105,11 +105,13 @@ impl Tenancy {
         headers: &HeaderMap,
         extensions: &Extensions,
     ) -> Result<ReadAccess, TenantError> {
-        let (authority, tenants) = (self.authority(extensions)?, self.tenants(headers)?);
+        let authority = self.authority(extensions)?;
+        let tenants = self.tenants(headers)?;
         let single = if let Self::Single(tenant) = self { Some(tenant) } else { None };
         let mut requested = HeaderPolicies::read(headers, single)?;
         requested.check_tenants(tenants.as_slice())?;
-        let (mut policies, mut selectors) = (BTreeMap::new(), 0);
+        let mut policies = BTreeMap::new();
+        let mut selectors = 0;
         for tenant in tenants.as_slice() {
             // Hiding comes first, so that the header cannot name a stream that the grant does not name.
             let policy = requested.narrow(tenant, hide_internal_streams(authority.policy(tenant)?))?;

@@ -145,7 +145,8 @@ impl Node {
         }
         let Value::Map(entries) = &mut self.value else { return };
         let index = entries.iter().position(|entry| entry.key == *first).unwrap_or_else(|| {
-            let (key, origin) = ((*first).to_owned(), node.origin.clone());
+            let key = (*first).to_owned();
+            let origin = node.origin.clone();
             entries.push(Entry { key, node: Node::empty_map(origin.clone()), origin });
             entries.len() - 1
         });

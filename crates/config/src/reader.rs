@@ -116,7 +116,8 @@ impl<'s> Reader<'s> {
         section: &mut dyn AnySection,
         defaults: &Json,
     ) -> Result<(), Problem> {
-        let (tree, schema) = (self.tree, self.schema);
+        let tree = self.tree;
+        let schema = self.schema;
         let full = |path: &[String]| -> Vec<String> {
             let block = (!name.is_empty()).then(|| name.to_owned());
             block.into_iter().chain(path.iter().cloned()).collect()

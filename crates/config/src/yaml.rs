@@ -127,7 +127,8 @@ impl<'t> Builder<'t> {
         let Some(node) = self.anchors.get(&anchor) else {
             return Err(self.problem(mark, "an alias to an anchor that is not complete yet"));
         };
-        let (size, below) = (size_of(node), depth_of(node));
+        let size = size_of(node);
+        let below = depth_of(node);
         self.count(mark, depth + below, size)?;
         Ok(self.anchors[&anchor].clone())
     }

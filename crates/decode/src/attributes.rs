@@ -70,7 +70,8 @@ impl OtlpActions {
             resource.0.push(ActionEntry { action: Action::Label, matcher: one_of(default_labels) });
         }
         resource.extend(&limits.resource_attributes.attributes_config);
-        let (mut scope, mut record) = (AttributeActions::default(), AttributeActions::default());
+        let mut scope = AttributeActions::default();
+        let mut record = AttributeActions::default();
         scope.extend(&limits.scope_attributes);
         record.extend(&limits.log_attributes);
         Self { resource, scope, record, severity_text_as_label: limits.severity_text_as_label }

@@ -153,7 +153,8 @@ fn stream<R: Read>(
     let max = bound.of(compressed);
     let damaged = |_| DecompressError::Stream(damaged);
     let mut reader = open().map_err(damaged)?;
-    let (mut out, mut size) = (Vec::new(), 0);
+    let mut out = Vec::new();
+    let mut size = 0;
     let mut step = vec![0; STEP_BYTES];
     loop {
         let read = match reader.read(&mut step) {

@@ -72,11 +72,13 @@ fn measure(name: &str, text: &str, data: &Data, rounds: usize) {
     let start = Timestamp::from_secs(0);
     let steps = Steps::range(start, start.plus(Span::from_hours(HOURS)), Span::from_hours(1)).unwrap();
     let limits = EvalLimits { max_series: 100_000, max_range: None, max_memory: ByteSize::mib(1024) };
-    let (mut best, mut by_columns) = (f64::INFINITY, 0);
+    let mut best = f64::INFINITY;
+    let mut by_columns = 0;
     for _ in 0..rounds {
         let query = MetricQuery::new(&metric, steps, start, &limits).unwrap();
         let seen = Deduplicator::default();
-        let (mut accumulator, mut decoder) = (query.new_accumulator(), Decoder::new());
+        let mut accumulator = query.new_accumulator();
+        let mut decoder = Decoder::new();
         let start = cpu_seconds();
         for (number, rows) in data.rows.iter().enumerate() {
             let chunk = data.chunk(number as u32);
@@ -108,7 +110,10 @@ struct Data {
 impl Data {
     fn new(kind: &str) -> Self {
         let mut builder = SegmentBuilder::new();
-        let (mut table, mut known, mut raw, mut state) = (StreamTable::default(), Vec::new(), 0, 7_u64);
+        let mut table = StreamTable::default();
+        let mut known = Vec::new();
+        let mut raw = 0;
+        let mut state = 7_u64;
         for number in 0..STREAMS {
             let labels: Labels =
                 format!("{{app=\"{}\", pod=\"p{number}\"}}", ["a", "b"][number % 2]).parse().unwrap();
@@ -128,7 +133,8 @@ impl Data {
                 builder.push(stream, &row, Some(RowStamp { stamp: PushStamp(1), index: 0 })).unwrap();
             }
         }
-        let (id, uploader) = (SegmentId::from_u128(1), NodeId::from_u128(1));
+        let id = SegmentId::from_u128(1);
+        let uploader = NodeId::from_u128(1);
         let provenance = Provenance::fresh(id, uploader);
         let bytes = Bytes::from(builder.finish(provenance, Effort::Fresh).unwrap().bytes);
         let segment = Segment::open(&bytes, bytes.len() as u64).unwrap();
@@ -147,7 +153,8 @@ impl Data {
 }
 
 fn chunk_rows(segment: &Segment, known: &[KnownStream]) -> Vec<ChunkRows> {
-    let (start, end) = (Timestamp::EPOCH, Timestamp::from_secs(HOURS * 3600));
+    let start = Timestamp::EPOCH;
+    let end = Timestamp::from_secs(HOURS * 3600);
     let mut chunks: Vec<ChunkRows> = (0..segment.chunks().len() as u32)
         .map(|order| ChunkRows { streams: Vec::new(), order, start, end })
         .collect();
@@ -156,7 +163,8 @@ fn chunk_rows(segment: &Segment, known: &[KnownStream]) -> Vec<ChunkRows> {
         let id = StreamId::of(&segment.index().labels(ordinal).unwrap());
         let stream = known.iter().find(|stream| stream.id == id).unwrap();
         for span in segment.index().spans(ordinal).unwrap() {
-            let (chunk, first_row) = (span.chunk as usize, &mut next[span.chunk as usize]);
+            let chunk = span.chunk as usize;
+            let first_row = &mut next[span.chunk as usize];
             chunks[chunk].streams.push(StreamRows {
                 stream: stream.clone(),
                 first_row: *first_row,
@@ -183,7 +191,10 @@ fn line(kind: &str, state: &mut u64) -> String {
     };
     let (level, status) = [("info", 200), ("info", 200), ("warn", 404), ("error", 502)][below(4) as usize];
     let method = ["GET", "POST", "PUT"][below(3) as usize];
-    let (user, took, cents, id) = (below(20_000), below(90), below(100), below(1 << 50));
+    let user = below(20_000);
+    let took = below(90);
+    let cents = below(100);
+    let id = below(1 << 50);
     match kind {
         "json" => format!(
             r#"{{"level":"{level}","msg":"request completed","method":"{method}","path":"/api/v1/orders/{}","status":{status},"duration_ms":{took}.{cents:02},"bytes":{},"user_id":{user},"client_ip":"10.0.{}.{}","trace_id":"{id:016x}{user:016x}","request_id":"req-{id}"}}"#,

@@ -58,13 +58,18 @@ impl MetricQuery {
         accumulator: &mut MetricAccumulator,
         seen: &Deduplicator,
     ) -> Result<(), ReadFailure> {
-        let (times, (start, end)) = (chunk.times()?, time_range(rows));
+        let times = chunk.times()?;
+        let (start, end) = time_range(rows);
         let mut selections = Vec::with_capacity(ranges.len());
         for range in ranges {
-            let (plan, budget, out) = (&self.ranges[*range], &self.budget, &mut accumulator.ranges[*range]);
+            let plan = &self.ranges[*range];
+            let budget = &self.budget;
+            let out = &mut accumulator.ranges[*range];
             let (first, last) = plan.windows.bounds();
             let spans = find_spans(&rows.streams, times, (first.max(start), last.min(end)))?;
-            let (range, now, uses) = (*range as u32, self.now, plan.metadata_use(chunk, decoder)?);
+            let range = *range as u32;
+            let now = self.now;
+            let uses = plan.metadata_use(chunk, decoder)?;
             let reader = ChunkReader { plan, range, now, rows, chunk, times, uses, budget, seen };
             selections.push(select(reader, spans, decoder, out)?);
         }
@@ -92,7 +97,9 @@ fn select<'c>(
     decoder: &mut Decoder,
     out: &mut RangeAccumulator,
 ) -> Result<Selection<'c>, ReadFailure> {
-    let (plan, chunk, mut listed) = (reader.plan, reader.chunk, None);
+    let plan = reader.plan;
+    let chunk = reader.chunk;
+    let mut listed = None;
     if spans.is_empty() {
         listed = Some(Vec::new());
     } else if !plan.filters.is_empty() || spans.iter().any(|span| reader.is_contested(span)) {

@@ -79,7 +79,8 @@ impl<'a> ChunkReader<'a> {
     }
 
     pub(crate) fn is_contested(&self, span: &RowSpan) -> bool {
-        let (first, last) = (span.rows.start as usize, span.rows.end as usize - 1);
+        let first = span.rows.start as usize;
+        let last = span.rows.end as usize - 1;
         self.rows.streams[span.stream].is_contested_in(self.times[first], self.times[last])
     }
 
@@ -268,7 +269,8 @@ impl<'a> ChunkReader<'a> {
         };
         let stamp = decoded.stamps.and_then(|stamps| stamps.get(decoded.rows[row.index] as usize));
         let RowStamp { stamp, index } = stamp.unwrap_or(RowStamp { stamp: PushStamp(0), index: 0 });
-        let (time, identity) = (Timestamp::from_nanos(row.time), decoded.identities[place].identity);
+        let time = Timestamp::from_nanos(row.time);
+        let identity = decoded.identities[place].identity;
         out.add_contested(ContestedSample { series, stream, time, value, stamp, index, identity });
         Ok(true)
     }
@@ -276,7 +278,8 @@ impl<'a> ChunkReader<'a> {
     fn input<'r>(&'r self, row: SampledRow, decoded: &'r DecodedRows<'_>) -> InputRow<'r> {
         let stream = &self.rows.streams[row.stream].stream;
         let line = decoded.lines.as_ref().map_or(&[][..], |lines| lines.get(row.index));
-        let (metadata, level) = (decoded.metadata.pairs(row.index), decoded.metadata.level(row.index));
+        let metadata = decoded.metadata.pairs(row.index);
+        let level = decoded.metadata.level(row.index);
         input_row(stream, Timestamp::from_nanos(row.time), line, metadata, level)
     }
 }

@@ -67,7 +67,8 @@ impl<'c> ChunkReader<'c> {
         let Some(mut all) = Combinations::new(columns, selected, &mut out.readings, decoder)? else {
             return Ok(None);
         };
-        let (listed, counts_bytes) = (listed.take(), self.plan.accumulation == Accumulation::LineBytes);
+        let listed = listed.take();
+        let counts_bytes = self.plan.accumulation == Accumulation::LineBytes;
         let runs = self.find_runs(spans, listed.as_deref());
         let codes = all.codes.take().map(|codes| codes_of(codes, listed.as_deref()));
         let mut found = ColumnSamples {
@@ -93,7 +94,8 @@ impl<'c> ChunkReader<'c> {
     /// Leaves out rows that are in no window: a series without samples must not count towards the series limit.
     fn find_runs(&self, spans: &[RowSpan], listed: Option<&[u32]>) -> Vec<Run<'c>> {
         let time_at = |index: usize| self.times[listed.map_or(index, |rows| rows[index] as usize)];
-        let (mut runs, mut range) = (Vec::with_capacity(spans.len()), StepRange::INVALID);
+        let mut runs = Vec::with_capacity(spans.len());
+        let mut range = StepRange::INVALID;
         let mut add = |span: &RowSpan, mut indexes: Range<usize>| {
             while !indexes.is_empty() {
                 if !range.is_valid_at(time_at(indexes.start)) {
@@ -122,8 +124,9 @@ impl<'c> ChunkReader<'c> {
         found: &mut ColumnSamples<'c>,
         out: &mut RangeAccumulator,
     ) -> Result<bool, EvalError> {
-        let (evaluator, mut table, mut has_remaining) =
-            (self.evaluator(), OutcomeTable::new(all.count), false);
+        let evaluator = self.evaluator();
+        let mut table = OutcomeTable::new(all.count);
+        let mut has_remaining = false;
         let ColumnSamples { listed, runs, outcomes, is_by_run, samples, .. } = found;
         for (number, run) in runs.iter().enumerate() {
             let class = table.start_stream(run.stream, || evaluator.class(run.stream));
@@ -135,8 +138,9 @@ impl<'c> ChunkReader<'c> {
                     None => RowOutcome::Failed,
                     Some(key) => out.outcome(key, |out| {
                         let example = all.example(row);
-                        let (line, metadata, level) =
-                            (&example.line[..], &example.metadata[..], example.level);
+                        let line = &example.line[..];
+                        let metadata = &example.metadata[..];
+                        let level = example.level;
                         evaluator.evaluate(RowInput { stream: run.stream, line, metadata, level }, out)
                     })?,
                 };
@@ -164,8 +168,8 @@ impl<'c> ChunkReader<'c> {
     ) -> Result<(), EvalError> {
         let mut counts = std::mem::take(&mut out.run_counts);
         counts.resize(FIRST_SAMPLE as usize + out.series.len(), 0);
-        let (mut counted, mut bytes) =
-            (Vec::new(), vec![0; if found.lengths.is_some() { counts.len() } else { 0 }]);
+        let mut counted = Vec::new();
+        let mut bytes = vec![0; if found.lengths.is_some() { counts.len() } else { 0 }];
         for (number, run) in found.runs.iter().enumerate() {
             if self.plan.accumulation.keeps_samples() {
                 self.add_samples(found, number, out);
@@ -196,9 +200,12 @@ impl<'c> ChunkReader<'c> {
         let own_values = if is_hidden { &[] } else { &found.own_values[..] };
         for index in run.indexes.clone() {
             let Some(sample) = found.outcome(number, index).checked_sub(FIRST_SAMPLE) else { continue };
-            let (row, (series, value)) = (found.row(index), found.samples[sample as usize]);
+            let row = found.row(index);
+            let (series, value) = found.samples[sample as usize];
             let value = own_values.get(row).copied().filter(|own| !own.is_nan()).unwrap_or(value);
-            let (time, stream, place) = (self.times[row], run.stream.place, self.rows.place(row as u32));
+            let time = self.times[row];
+            let stream = run.stream.place;
+            let place = self.rows.place(row as u32);
             out.add_sample(
                 self.plan.accumulation,
                 series,
@@ -250,7 +257,8 @@ impl ColumnSamples<'_> {
 
 /// The first index that is behind a border, or the end. All later indexes must be behind it too.
 fn first_index(indexes: Range<usize>, is_behind: impl Fn(usize) -> bool) -> usize {
-    let (mut start, mut len) = (indexes.start, indexes.len());
+    let mut start = indexes.start;
+    let mut len = indexes.len();
     while len > 1 {
         let half = len / 2;
         start = std::hint::select_unpredictable(is_behind(start + half), start, start + half);

@@ -33,8 +33,10 @@ impl MetricQuery {
     ) -> Result<(), EvalError> {
         self.budget.check()?;
         for range in ranges {
-            let (evaluator, out) = (self.evaluator(*range), &mut accumulator.ranges[*range]);
-            let (mut steps, mut known) = (StepRange::INVALID, None);
+            let evaluator = self.evaluator(*range);
+            let out = &mut accumulator.ranges[*range];
+            let mut steps = StepRange::INVALID;
+            let mut known = None;
             for count in counts {
                 evaluator.add_count(
                     RowInput { stream, line: &[], metadata: &[], level },
@@ -61,7 +63,8 @@ impl MetricQuery {
             return Ok(false);
         }
         for range in ranges {
-            let (evaluator, out) = (self.evaluator(*range), &mut accumulator.ranges[*range]);
+            let evaluator = self.evaluator(*range);
+            let out = &mut accumulator.ranges[*range];
             let mut steps = StepRange::INVALID;
             for alike in rows.streams.chunk_by(|one, next| one.stream.shares_labels(&next.stream)) {
                 let mut known = None;
@@ -86,7 +89,8 @@ fn is_index_enough(plan: &RangePlan, rows: &ChunkRows, has_metadata: bool) -> bo
     if !plan.only_counts() || (has_metadata && plan.volume.is_none()) {
         return false;
     }
-    let ((start, end), mut steps) = (time_range(rows), StepRange::INVALID);
+    let (start, end) = time_range(rows);
+    let mut steps = StepRange::INVALID;
     rows.streams.iter().all(|one| {
         if !steps.is_valid_at(one.first) {
             steps = plan.windows.steps_at(one.first);

@@ -56,7 +56,8 @@ impl StepCounts {
 
     /// The steps with a total above 0, and their totals.
     pub(crate) fn totals(&self) -> Vec<(u32, u64)> {
-        let (mut totals, mut sum) = (Vec::new(), 0);
+        let mut totals = Vec::new();
+        let mut sum = 0;
         for pair in self.0.windows(2) {
             sum += pair[0].1;
             if sum > 0 {
@@ -104,7 +105,8 @@ mod tests {
             runs in prop::collection::vec((0_u32..30, 0_u32..5, 0_u64..9), 0..60), split in 0_usize..60,
         ) {
             let mut want = [0_u64; 40];
-            let (mut one, mut other) = (StepCounts::default(), StepCounts::default());
+            let mut one = StepCounts::default();
+            let mut other = StepCounts::default();
             for (number, (first, more, amount)) in runs.iter().enumerate() {
                 let steps = (*first, first + more);
                 (steps.0..=steps.1).for_each(|step| want[step as usize] += amount);

@@ -123,12 +123,14 @@ impl Filter {
         budget: &QueryBudget,
     ) -> Result<Vec<u32>, ReadFailure> {
         let mut candidates: Option<Vec<u32>> = None;
-        let (mut groups, mut is_exact) = (self.groups.as_slice(), self.is_exact);
+        let mut groups = self.groups.as_slice();
+        let mut is_exact = self.is_exact;
         if let Some(group) = &self.ascii_group
             && search_group(&FOLD_VARIANTS.map(|letter| Substring::new(letter.as_bytes())), chunk, decoder)?
                 .is_empty()
         {
-            (groups, is_exact) = (std::slice::from_ref(group), true);
+            groups = std::slice::from_ref(group);
+            is_exact = true;
         }
         for group in groups {
             let found = search_group(group, chunk, decoder)?;

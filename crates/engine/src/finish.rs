@@ -81,8 +81,10 @@ impl RangeResult {
         let RangeAccumulator { series, rows, bytes, points, values, contested, .. } = all;
         let contested = deduplicate(contested, ranks, series.len());
         let mut values = values.into_iter();
-        let (mut rows, mut bytes) = (rows.into_iter(), bytes.into_iter());
-        let (mut points, mut contested) = (points.into_iter(), contested.into_iter());
+        let mut rows = rows.into_iter();
+        let mut bytes = bytes.into_iter();
+        let mut points = points.into_iter();
+        let mut contested = contested.into_iter();
         let mut results = Vec::with_capacity(series.len());
         for labels in series.into_labels() {
             let samples = if plan.accumulation == Accumulation::Points {
@@ -151,7 +153,8 @@ impl Samples {
     fn evaluate(&mut self, plan: &RangePlan, step: u32, end: Timestamp) -> WindowResult {
         match self {
             Self::Counts { rows, bytes } => {
-                let (rows, bytes) = (rows.at(step), bytes.at(step));
+                let rows = rows.at(step);
+                let bytes = bytes.at(step);
                 // Counts are far below 2^53, so the conversion is exact.
                 let value = match plan.op {
                     RangeOp::CountOverTime => Some(rows as f64),

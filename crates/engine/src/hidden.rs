@@ -196,7 +196,8 @@ pub struct StreamVisibility {
 
 impl RowHider {
     pub fn new(hidden: Arc<HiddenRows>) -> Self {
-        let (budget, deleted) = (QueryBudget::new(MATCH_MEMORY), vec![0; hidden.deletes.len()]);
+        let budget = QueryBudget::new(MATCH_MEMORY);
+        let deleted = vec![0; hidden.deletes.len()];
         Self { hidden, budget, streams: HashMap::new(), stream_deletes: 0, last_request: None, deleted }
     }
 
@@ -338,7 +339,8 @@ fn find_deleted(
         for row in rows {
             metadata.push(chunk.row_metadata(*row, decoder)?);
         }
-        let (times, levels) = (chunk.times()?, chunk.levels(decoder)?);
+        let times = chunk.times()?;
+        let levels = chunk.levels(decoder)?;
         let input = rows.iter().zip(&metadata).map(|(row, metadata)| InputRow {
             stream: visibility.id,
             labels: &visibility.labels,

@@ -30,7 +30,8 @@
 //! use larch_logql::{Direction, EvalLimits, InputRow, LogParams, parse_log};
 //! use larch_types::{ByteSize, Labels, PushStamp, RowOrder, Span, StreamId, Timestamp};
 //!
-//! let (start, end) = (Timestamp::EPOCH, Timestamp::from_secs(60));
+//! let start = Timestamp::EPOCH;
+//! let end = Timestamp::from_secs(60);
 //! let direction = Direction::Backward;
 //! let params = LogParams { start, end, direction, limit: 1, interval: Span::ZERO, now: end };
 //! let limits = EvalLimits { max_series: 0, max_range: None, max_memory: ByteSize::mib(1) };
@@ -40,7 +41,8 @@
 //! let mut entries = query.entries();
 //! for (second, line) in [(10, "old error"), (20, "new error"), (30, "fine")] {
 //!     let order = RowOrder { timestamp: Timestamp::from_secs(second), stamp: PushStamp(0), index: 0 };
-//!     let (stream, line) = (StreamId::of(&labels), line.as_bytes());
+//!     let stream = StreamId::of(&labels);
+//!     let line = line.as_bytes();
 //!     let row = InputRow { stream, labels: &labels, order, line, metadata: &[], level: None };
 //!     query.read_rows([row], &mut entries)?;
 //! }

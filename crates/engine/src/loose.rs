@@ -100,17 +100,20 @@ fn read_row<'r>(
     scratch: &mut Row<'r>,
     out: &mut RangeAccumulator,
 ) -> Result<(), EvalError> {
-    let (row, time) = (&loose.row, loose.row.timestamp());
+    let row = &loose.row;
+    let time = loose.row.timestamp();
     let steps = plan.windows.steps_at(time.nanos()).steps;
     if steps.is_none() {
         return Ok(());
     }
     let Some((value, labels)) = plan.sampler.sample(row, scratch)? else { return Ok(()) };
-    let (series, stream) = (out.find_or_add_series(&labels), loose.stream);
+    let series = out.find_or_add_series(&labels);
+    let stream = loose.stream;
     if !plan.accumulation.keeps_samples() {
         out.add_counted_row(plan.accumulation, series, steps, value);
     } else if loose.is_contested || loose.is_tied {
-        let (stamp, index) = (row.order.stamp, row.order.index);
+        let stamp = row.order.stamp;
+        let index = row.order.index;
         let identity = row.identity();
         out.add_contested(ContestedSample { series, stream, time, value, stamp, index, identity });
     } else {

@@ -44,11 +44,13 @@ impl Overlaps {
     pub fn of(mut coverage: Vec<Coverage>) -> Self {
         // Sources mostly follow each other in time, so few streams need to be sorted.
         let streams = coverage.iter().map(|one| one.stream as usize + 1).max().unwrap_or(0);
-        let (mut hulls, mut may_overlap) = (vec![(i64::MAX, i64::MIN); streams], vec![false; streams]);
+        let mut hulls = vec![(i64::MAX, i64::MIN); streams];
+        let mut may_overlap = vec![false; streams];
         for one in &coverage {
             let (first, last) = &mut hulls[one.stream as usize];
             may_overlap[one.stream as usize] |= one.first <= *last && *first <= one.last;
-            (*first, *last) = (one.first.min(*first), one.last.max(*last));
+            *first = one.first.min(*first);
+            *last = one.last.max(*last);
         }
         coverage.retain(|one| may_overlap[one.stream as usize]);
         coverage.sort_unstable_by_key(|one| (one.stream, one.first, one.last, one.source));
@@ -82,7 +84,8 @@ impl Overlaps {
 /// remembers only the two ranges with the latest ends, from two different sources.
 fn find_contested(coverage: &[Coverage]) -> ContestedTimes {
     let mut found: Vec<(i64, i64)> = Vec::new();
-    let (mut farthest, mut other): (Option<Coverage>, Option<Coverage>) = (None, None);
+    let mut farthest: Option<Coverage> = None;
+    let mut other: Option<Coverage> = None;
     for one in coverage {
         let rival = match farthest {
             Some(known) if known.source != one.source => Some(known),

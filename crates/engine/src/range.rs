@@ -93,7 +93,8 @@ impl RangePlan {
         let fields = FieldPlan::of_range(query)?;
         let reads_line = fields.as_ref().is_none_or(|plan| !plan.parsers.is_empty());
         let may_fail = aggregation.range.unwrap.is_some() || stages.iter().any(|stage| may_fail(stage));
-        let (range, offset) = (aggregation.range.range, aggregation.range.offset);
+        let range = aggregation.range.range;
+        let offset = aggregation.range.offset;
         let windows = Windows::new(steps, range, offset);
         let accumulation = match aggregation.op {
             RangeOp::QuantileOverTime if windows.are_disjoint() => Accumulation::Values,

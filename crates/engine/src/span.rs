@@ -25,7 +25,8 @@ pub(crate) fn find_spans(
         let start = rows.first_row as usize;
         let times = times.get(start..).and_then(|rest| rest.get(..rows.rows as usize));
         let times = times.ok_or(ReadFailure::Plan)?;
-        let (first, last) = (first.max(rows.first), last.min(rows.last));
+        let first = first.max(rows.first);
+        let last = last.min(rows.last);
         let is_inside = times.first() >= Some(&first) && times.last() <= Some(&last);
         let (from, to) = if is_inside {
             (0, times.len())

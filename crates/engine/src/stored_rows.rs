@@ -29,7 +29,8 @@ impl<'c> StoredRows<'c> {
         chunk: &'c Chunk,
         decoder: &mut Decoder,
     ) -> Result<Self, ReadError> {
-        let (metadata, levels) = (chunk.metadata(|_| true, Some(numbers), decoder)?, chunk.levels(decoder)?);
+        let metadata = chunk.metadata(|_| true, Some(numbers), decoder)?;
+        let levels = chunk.levels(decoder)?;
         Ok(Self { chunk, metadata, levels, streams: &rows.streams, times: chunk.times()? })
     }
 
@@ -82,7 +83,8 @@ impl<'c> StoredRows<'c> {
         budget: &QueryBudget,
         decoder: &mut Decoder,
     ) -> Result<Vec<u32>, ReadFailure> {
-        let (contested, mut is_new) = (self.find_contested(&numbers), Vec::new());
+        let contested = self.find_contested(&numbers);
+        let mut is_new = Vec::new();
         self.read(&contested, true, decoder, |rows| {
             is_new = seen.enter_rows(rows, budget)?;
             Ok(())
@@ -113,7 +115,8 @@ impl<'c> StoredRows<'c> {
             return Ok(());
         }
         let lines = if needs_lines { Some(self.chunk.pick_lines(numbers, decoder)?) } else { None };
-        let (mut pairs, mut starts) = (Vec::new(), vec![0_usize]);
+        let mut pairs = Vec::new();
+        let mut starts = vec![0_usize];
         for number in numbers {
             self.metadata.add_pairs(*number as usize, &mut pairs);
             starts.push(pairs.len());
@@ -121,7 +124,8 @@ impl<'c> StoredRows<'c> {
         let mut rows = Vec::with_capacity(numbers.len());
         for (StreamRows { stream, .. }, numbers) in self.split_by_stream(numbers) {
             for number in numbers {
-                let (index, time) = (rows.len(), Timestamp::from_nanos(self.times[*number as usize]));
+                let index = rows.len();
+                let time = Timestamp::from_nanos(self.times[*number as usize]);
                 let line = lines.as_ref().map_or(&[][..], |lines| lines.get(index));
                 let metadata = &pairs[starts[index]..starts[index + 1]];
                 rows.push(input_row(stream, time, line, metadata, self.levels.get(*number as usize)));

@@ -38,7 +38,8 @@ impl TieFinder {
 
     /// Adds the contested rows of a chunk. It needs only its times.
     pub fn add_chunk(&mut self, rows: &ChunkRows, chunk: &Chunk) -> Result<(), ReadFailure> {
-        let (times, before) = (chunk.times()?, self.times.len());
+        let times = chunk.times()?;
+        let before = self.times.len();
         for span in find_spans(&rows.streams, times, time_range(rows))? {
             let one = &rows.streams[span.stream];
             let Some(contested) = &one.contested else { continue };
@@ -76,7 +77,8 @@ impl TieFinder {
 /// Successive ties become one range, unless they are from different ranges of `contested`: the rows between those were not
 /// collected, and are not contested.
 fn find_ties(times: &[(u32, i64)], contested: &ContestedTimes) -> ContestedTimes {
-    let (mut tied, mut open): (Vec<(i64, i64)>, Option<usize>) = (Vec::new(), None);
+    let mut tied: Vec<(i64, i64)> = Vec::new();
+    let mut open: Option<usize> = None;
     for same in times.chunk_by(|one, next| one.1 == next.1) {
         let time = same[0].1;
         let range = (same.len() > 1).then(|| contested.0.partition_point(|(_, last)| *last < time));

@@ -53,7 +53,8 @@ mod tests {
 
     #[test]
     fn groups_values_by_step() {
-        let (mut one, mut other) = (StepValues::default(), StepValues::default());
+        let mut one = StepValues::default();
+        let mut other = StepValues::default();
         for (step, value) in [(3, 1.0), (3, 2.0), (7, 3.0), (5, 4.0), (3, 5.0)] {
             one.push(step, value);
         }

@@ -38,7 +38,8 @@ impl StepRange {
 
 impl Windows {
     pub(crate) fn new(steps: Steps, range: Span, offset: Span) -> Self {
-        let (start, end) = (i128::from(steps.start().nanos()), i128::from(steps.end().nanos()));
+        let start = i128::from(steps.start().nanos());
+        let end = i128::from(steps.end().nanos());
         let step = if steps.is_instant() { 1 } else { i128::from(steps.step().nanos()) };
         let count = if steps.is_instant() { 1 } else { (end - start) / step + 1 };
         Self { start, step, steps: count, range: range.nanos().into(), offset: offset.nanos().into() }
@@ -47,8 +48,9 @@ impl Windows {
     /// Buckets that start at multiples of `width` since 1970, from the one that has `start` to the one before `end`. Zero
     /// means a single bucket.
     pub(crate) fn of_buckets(width: Span, (start, end): (Timestamp, Timestamp)) -> Self {
-        let (start, end, width) =
-            (i128::from(start.nanos()), i128::from(end.nanos()), i128::from(width.nanos()));
+        let start = i128::from(start.nanos());
+        let end = i128::from(end.nanos());
+        let width = i128::from(width.nanos());
         if width <= 0 {
             return Self { start: end - 1, step: 1, steps: 1, range: (end - start).max(0), offset: 0 };
         }
@@ -155,7 +157,8 @@ mod tests {
 
     #[test]
     fn buckets_accept_extreme_times() {
-        let (min, max) = (i64::MIN, i64::MAX);
+        let min = i64::MIN;
+        let max = i64::MAX;
         for (width, (start, end), buckets) in [
             (10, (-15, 15), &[(-15, Some(0)), (-11, Some(0)), (-10, Some(1)), (14, Some(3)), (20, None)][..]),
             (10, (max - 3, max), &[(max - 3, Some(0)), (max - 1, Some(0)), (min, None)]),

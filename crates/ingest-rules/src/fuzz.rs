@@ -43,7 +43,8 @@ pub fn fuzz_redact(bytes: &[u8]) {
 
 /// `None` if the line is refused.
 fn redact(line: &[u8]) -> Option<Vec<u8>> {
-    let (mut run, labels) = (RuleRun::new(&RULES, "tenant", &|| false), Labels::default());
+    let mut run = RuleRun::new(&RULES, "tenant", &|| false);
+    let labels = Labels::default();
     let stream = run.stream(&labels, RuleSet::default())?;
     let row = IncomingRow { timestamp: Timestamp::EPOCH, line, metadata: &[(line, line)] };
     match run.row(&stream, row).ok()? {

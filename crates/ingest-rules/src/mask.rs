@@ -85,7 +85,8 @@ pub(crate) fn is_mask(value: &[u8]) -> bool {
 
 /// Removes the tags from all masks: `[redacted:k3x7q2ab]` becomes `[redacted:]`. The rest does not depend on the key.
 pub fn without_tags(text: &str) -> String {
-    let (mut plain, mut copied) = (String::with_capacity(text.len()), 0);
+    let mut plain = String::with_capacity(text.len());
+    let mut copied = 0;
     for (at, _) in text.match_indices('[') {
         if let Some((prefix, digits)) = form_at(&text.as_bytes()[at..]) {
             plain.push_str(&text[copied..at + prefix.len()]);

@@ -28,7 +28,8 @@ pub(crate) fn replace(
     if found.iter().any(|one| one.shape == Shape::Loose) && is_json(text.raw) {
         found = fit_to_json(text, found);
     }
-    let (mut out, mut copied) = (Vec::with_capacity(text.raw.len() + found.len() * USUAL_MASK_BYTES), 0);
+    let mut out = Vec::with_capacity(text.raw.len() + found.len() * USUAL_MASK_BYTES);
+    let mut copied = 0;
     for one in &found {
         let raw = text.raw_range(&one.range);
         let quote = match one.shape {
@@ -57,7 +58,8 @@ fn remove_overlaps(found: &mut Vec<Found>) {
             return false;
         }
         if one.range.start < covered {
-            (one.range.start, one.shape) = (covered, Shape::Loose);
+            one.range.start = covered;
+            one.shape = Shape::Loose;
         }
         covered = one.range.end;
         true

@@ -87,10 +87,13 @@ impl<'r> RuleRun<'r> {
     /// Hides values in labels, and moves labels. Filters do not count here, because all rows of a stream share its labels.
     pub fn labels(&mut self, labels: &Labels) -> Result<Option<ChangedLabels>, RuleError> {
         let all = self.rules;
-        let (hiding, moving) = (all.selecting(all.hiding, labels), all.selecting(all.moving, labels));
-        let (mut by, mut hidden) = (RuleSet::default(), Vec::new());
+        let hiding = all.selecting(all.hiding, labels);
+        let moving = all.selecting(all.moving, labels);
+        let mut by = RuleSet::default();
+        let mut hidden = Vec::new();
         for label in labels.iter().filter(|_| !hiding.is_empty()) {
-            let (name, value) = (label.name.as_bytes(), label.value.as_bytes());
+            let name = label.name.as_bytes();
+            let value = label.value.as_bytes();
             if let Some(masked) = self.hide_pair((name, value), b"", hiding, Place::Label, &mut by)? {
                 hidden.push((label, String::from_utf8_lossy(&masked).into_owned()));
             }
@@ -230,7 +233,8 @@ impl<'r> RuleRun<'r> {
             return self.hide_in_text(name, value, rules, place, by);
         };
         self.meter.spend(value.len())?;
-        let (text, mut mask) = (Unescaped::new(value)?, Vec::new());
+        let text = Unescaped::new(value)?;
+        let mut mask = Vec::new();
         if !finder.redacting.contains(rule) {
             // As in a line, a mask wins over a pseudonym.
             let found = finder.find(name, &text, rules & finder.redacting, &mut self.meter)?;
@@ -250,7 +254,8 @@ impl<'r> RuleRun<'r> {
         by: &mut RuleSet,
     ) -> Result<Option<Vec<u8>>, RuleError> {
         self.meter.spend(raw.len())?;
-        let (finder, text) = (&self.rules.finder, Unescaped::new(raw)?);
+        let finder = &self.rules.finder;
+        let text = Unescaped::new(raw)?;
         let found = finder.find(name, &text, rules, &mut self.meter)?;
         if found.is_empty() {
             return Ok(None);

@@ -58,8 +58,10 @@ enum Meaning {
 
 impl<'t> Unescaped<'t> {
     pub(crate) fn new(raw: &'t [u8]) -> Result<Self, RuleError> {
-        let (mut bytes, mut escapes) = (Vec::new(), Vec::new());
-        let (mut copied, mut from) = (0, 0);
+        let mut bytes = Vec::new();
+        let mut escapes = Vec::new();
+        let mut copied = 0;
+        let mut from = 0;
         while let Some(at) = memchr3(b'\\', b'%', ESCAPE, &raw[from..]).map(|offset| from + offset) {
             let Some(Unit { length, meaning, depth }) = read_unit(&raw[at..]) else {
                 from = at + 1;
@@ -76,7 +78,8 @@ impl<'t> Unescaped<'t> {
                 Meaning::Character(c) => bytes.extend_from_slice(c.encode_utf8(&mut [0; 4]).as_bytes()),
                 Meaning::Colour => {}
             }
-            (copied, from) = (at + length, at + length);
+            copied = at + length;
+            from = at + length;
             escapes.push(Escape {
                 raw: at..copied,
                 unescaped: start..bytes.len(),
@@ -183,7 +186,8 @@ fn read_hexadecimal_byte(text: &[u8], backslashes: usize) -> Option<Unit> {
 
 /// Reads `\u00e9`, or both halves of `\ud83d\ude00`.
 fn read_code_point(text: &[u8], backslashes: usize) -> Option<Unit> {
-    let (prefix, mut length) = (&text[..=backslashes], backslashes + "u0000".len());
+    let prefix = &text[..=backslashes];
+    let mut length = backslashes + "u0000".len();
     let half = |at: usize| hexadecimal(text.get(at..)?.strip_prefix(prefix)?.get(..4)?);
     let first = half(0)?;
     if first == u16::from(ESCAPE)

@@ -40,7 +40,8 @@ pub(crate) fn parse(arguments: &[String], schema: &Schema) -> Result<Arguments, 
 pub(crate) fn separate(arguments: &[String], schema: &Schema) -> (Vec<String>, Vec<String>) {
     let end = arguments.iter().position(|argument| argument == "--").unwrap_or(arguments.len());
     let (mut rest, words) = arguments.split_at(end);
-    let (mut settings, mut others) = (Vec::new(), Vec::new());
+    let mut settings = Vec::new();
+    let mut others = Vec::new();
     let is_one_flag = |pair: &[String]| {
         parse(pair, schema)
             .is_ok_and(|parsed| parsed.words.is_empty() && parsed.own.len() + parsed.settings.len() == 1)

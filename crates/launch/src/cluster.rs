@@ -48,7 +48,8 @@ pub(crate) fn find_place(
     env: &Env,
     local: &LocalTransport,
 ) -> Result<Place, StartError> {
-    let (server, ring) = (&settings.server, &settings.common.ring);
+    let server = &settings.server;
+    let ring = &settings.common.ring;
     let store = Backend::choose(&settings.common.storage, &settings.storage, &settings.schema)
         .and_then(|backend| backend.location())
         .map_err(|error| StartError::caused_by("choose the object store", error))?;
@@ -125,7 +126,8 @@ pub(crate) fn missing_roles(settings: &SharedSettings, roles: &[&str]) -> Option
 
 /// Warns if the process advertises a loopback address, although a seed may be on another machine.
 pub(crate) fn warn_of_loopback(settings: &SharedSettings) -> Option<String> {
-    let (ring, memberlist) = (&settings.common.ring, &settings.memberlist);
+    let ring = &settings.common.ring;
+    let memberlist = &settings.memberlist;
     let own = match ring.instance_addr.as_str() {
         "" => ("server.grpc_listen_address", &settings.server.grpc_listen_address),
         _ => ("common.ring.instance_addr", &ring.instance_addr),
@@ -247,13 +249,16 @@ impl Module for Announcement {
             }
             if let Some(gossip) = &self.gossip {
                 gossip.announce();
-                let (host, gossip, stop) = (self.host.clone(), gossip.clone(), scope.clone());
+                let host = self.host.clone();
+                let gossip = gossip.clone();
+                let stop = scope.clone();
                 scope.spawn("find a single process", async move {
                     stop.until_cancelled(Box::pin(meet_single_process(&host, &gossip))).await;
                 });
             }
             if self.host.settings.has_seeds() {
-                let (isolation, stop) = (Arc::clone(&self.isolation), scope.clone());
+                let isolation = Arc::clone(&self.isolation);
+                let stop = scope.clone();
                 scope.spawn("isolation", async move {
                     stop.until_cancelled(isolation.watch()).await;
                 });

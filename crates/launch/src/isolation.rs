@@ -64,7 +64,8 @@ impl Isolation {
 
     async fn has_contact(&self) -> bool {
         let Host { env, members, settings, transport, .. } = &self.host;
-        let (view, now) = (members.view(), env.clock.monotonic());
+        let view = members.view();
+        let now = env.clock.monotonic();
         let max_age = PROBE_TIME.max(settings.memberlist.gossip_interval.to_std() * 3);
         let is_heard = |member: &Member| {
             members.heartbeat(&member.address).is_some_and(|heartbeat| now.since(heartbeat.at) < max_age)

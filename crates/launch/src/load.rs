@@ -79,7 +79,8 @@ pub(crate) fn load(
     let serves_grpc = has_file || !runs_all || tree.get("server.grpc_listen_port").is_some();
     let retention_enabled =
         tree.get("compactor.retention_enabled").and_then(Node::text).and_then(switch) == Some(true);
-    let (limits_node, operational_node) = (tree.block("limits_config"), tree.block("operational_config"));
+    let limits_node = tree.block("limits_config");
+    let operational_node = tree.block("operational_config");
 
     let mut reader = Reader::new(schema, &tree);
     let mut blocks = Blocks::reading(&mut reader);

@@ -114,7 +114,8 @@ impl Secrets {
 
     async fn start(&self, scope: &Scope) -> Result<(), StartError> {
         let settings = &self.settings.memberlist;
-        let (current, previous) = (&settings.cluster_secret, &settings.previous_cluster_secret);
+        let current = &settings.cluster_secret;
+        let previous = &settings.previous_cluster_secret;
         let mut configured = Vec::new();
         for secret in [current, previous] {
             if !["", BUCKET_SECRET, NO_SECRET].contains(&secret.reveal()) {
@@ -125,7 +126,8 @@ impl Secrets {
         if (1..MIN_SECRET_BYTES).contains(&current.reveal().len()) {
             warn!("memberlist.cluster_secret is short enough to be guessed: use 32 random characters");
         }
-        let (module, stop) = (self.clone(), scope.clone());
+        let module = self.clone();
+        let stop = scope.clone();
         scope.spawn("report an open cluster", async move {
             stop.until_cancelled(module.report_while_open()).await;
         });
@@ -231,10 +233,12 @@ impl BucketSecret {
     }
 
     async fn follow(mut self) {
-        let (env, keyring) = (self.module.env.clone(), self.module.members.keyring().clone());
+        let env = self.module.env.clone();
+        let keyring = self.module.members.keyring().clone();
         // Another process may overwrite the secret just after this one has created it. Peers then drop the gossip of this one
         // without a word, so it looks often at first.
-        let (mut has_failed, mut wait) = (false, Duration::ZERO);
+        let mut has_failed = false;
+        let mut wait = Duration::ZERO;
         while self.is_used() || self.is_open != Some(false) {
             // With a configured secret, a role may have no access to the bucket.
             env.sleep(if has_failed && !self.is_used() { READ_EVERY } else { MIN_PAUSE }).await;
@@ -290,7 +294,8 @@ impl BucketSecret {
         self.registry.refresh(READ_EVERY).await?;
         let registered: Vec<_> = self.registry.view().roster.in_state(RosterState::Registered).collect();
         // An ingester that gossip does not show may be cut off from this process, together with other members.
-        let (view, now) = (members.view(), env.clock.monotonic());
+        let view = members.view();
+        let now = env.clock.monotonic();
         let is_alive = |node: &_| view.alive(ServiceKind::Ingester).any(|member| member.node == *node);
         let is_upgraded = view.keyless().is_none() && registered.iter().all(is_alive);
         self.upgraded_since = is_upgraded.then(|| self.upgraded_since.unwrap_or(now));

@@ -73,7 +73,8 @@ impl VersionGate {
         if !WRITERS.iter().any(|kind| roles.contains(&kind.role())) {
             return None;
         }
-        let (version, gauge) = (host.write_version.clone(), host.metrics.gauge(WRITE_VERSION).with([]));
+        let version = host.write_version.clone();
+        let gauge = host.metrics.gauge(WRITE_VERSION).with([]);
         gauge.set(version.get().number().into());
         (version.get() < FormatVersion::NEWEST).then(|| Self {
             env: host.env.clone(),
@@ -88,7 +89,8 @@ impl VersionGate {
 
     async fn run(&self) {
         let registry = NodeRegistry::new(self.store.clone(), self.env.clone());
-        let (throttle, newest) = (Throttle::new(1, LOG_EVERY), FormatVersion::NEWEST.number());
+        let throttle = Throttle::new(1, LOG_EVERY);
+        let newest = FormatVersion::NEWEST.number();
         let started = self.env.clock.monotonic();
         let mut last_blocked = started;
         loop {
@@ -165,7 +167,8 @@ impl Module for VersionGate {
     }
 
     fn start<'a>(&'a self, scope: &'a Scope) -> BoxFuture<'a, Result<(), StartError>> {
-        let (gate, stop) = (self.clone(), scope.clone());
+        let gate = self.clone();
+        let stop = scope.clone();
         scope.spawn("choose the segment format", async move {
             stop.until_cancelled(Box::pin(gate.run())).await;
         });

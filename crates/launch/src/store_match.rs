@@ -74,7 +74,8 @@ impl StoreMatch {
 
     async fn watch(&self) {
         let registry = NodeRegistry::new(self.store.detached(), self.env.clone());
-        let (mut views, throttle) = (self.members.watch(), Throttle::new(1, LOG_EVERY));
+        let mut views = self.members.watch();
+        let throttle = Throttle::new(1, LOG_EVERY);
         let listen_until = self.env.clock.monotonic().plus(self.listen_time);
         let mut accepted = BTreeSet::from([String::new(), self.members.own_process().store.clone()]);
         let mut suspects = BTreeSet::<NodeId>::new();
@@ -115,7 +116,8 @@ impl StoreMatch {
 
     /// Holds the store, and checks that it has the registration of the ingester. The error is the text to show.
     async fn compare(&self, registry: &NodeRegistry, ingester: &Member) -> Result<(), String> {
-        let (name, theirs) = (&ingester.process.name, &ingester.process.store);
+        let name = &ingester.process.name;
+        let theirs = &ingester.process.store;
         let own = &self.members.own_process().store;
         let difference = format!("the ingester {name} writes to {theirs}, but this process uses {own}");
         if self.store.hold_reason().is_none() {
@@ -138,7 +140,8 @@ impl Module for StoreMatch {
 
     fn start<'a>(&'a self, scope: &'a Scope) -> BoxFuture<'a, Result<(), StartError>> {
         Box::pin(async move {
-            let (module, stop) = (self.clone(), scope.clone());
+            let module = self.clone();
+            let stop = scope.clone();
             scope.spawn("store-match", async move {
                 stop.until_cancelled(Box::pin(module.watch())).await;
             });
@@ -192,7 +195,8 @@ mod tests {
                 ("s3://other", MemberState::Leaving, false),
                 ("s3://own", MemberState::Active, true),
             ] {
-                let (node, address) = (NodeId::from_u128(1), "a:1".parse().unwrap());
+                let node = NodeId::from_u128(1);
+                let address = "a:1".parse().unwrap();
                 let process = Arc::new(process(store));
                 check.members.set_others(vec![Member {
                     kind: ServiceKind::Ingester,

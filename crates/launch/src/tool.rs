@@ -123,7 +123,8 @@ fn settings(arguments: &[String], environment: &Environment) -> Result<LoadedSet
 }
 
 async fn open(loaded: &LoadedSettings) -> Result<Tool, String> {
-    let (metrics, env) = (registry(&loaded.shared)?, Env::system());
+    let metrics = registry(&loaded.shared)?;
+    let env = Env::system();
     if let Some(root) = choose_store(&loaded.shared).map_err(|error| with_causes(&error))?.directory() {
         refuse_links(root)?;
     }

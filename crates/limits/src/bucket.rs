@@ -182,7 +182,9 @@ mod tests {
         #[test]
         fn agrees_with_counting(rate in 0_u64..2000, burst in 0_u64..4000, calls in calls()) {
             let mut bucket = TokenBucket::new(rate as f64, burst, at(0));
-            let (mut rate, mut burst, mut now) = (rate, burst, 0);
+            let mut rate = rate;
+            let mut burst = burst;
+            let mut now = 0;
             let mut thousandths = burst * 1000;
             for (wait, call) in calls {
                 now += wait;
@@ -199,7 +201,8 @@ mod tests {
                     }
                     Call::Set(new_rate, new_burst) => {
                         bucket.set(at(now), new_rate as f64, new_burst);
-                        (rate, burst) = (new_rate, new_burst);
+                        rate = new_rate;
+                        burst = new_burst;
                         thousandths = thousandths.min(burst * 1000);
                     }
                 }
@@ -213,7 +216,8 @@ mod tests {
             calls in prop::collection::vec((0_u64..10_000, 0_u64..1_000_000_000), 0..100),
         ) {
             let mut bucket = TokenBucket::new(rate, burst, at(0));
-            let (mut now, mut granted) = (0, 0.0);
+            let mut now = 0;
+            let mut granted = 0.0;
             for (wait, n) in calls {
                 now += wait;
                 if bucket.allow(at(now), n) {

@@ -66,7 +66,8 @@ mod tests {
     fn a_tenant_without_overrides_has_the_limits_of_all() {
         let all = LimitsSettings { max_query_series: 7, ..Default::default() };
         let mut overrides = Overrides::none(all, OperationalSettings::default());
-        let (own, other): (TenantId, TenantId) = ("own".parse().unwrap(), "other".parse().unwrap());
+        let own: TenantId = "own".parse().unwrap();
+        let other: TenantId = "other".parse().unwrap();
         overrides.set_limits(own.clone(), LimitsSettings { max_query_series: 8, ..Default::default() });
         overrides.set_operational(
             own.clone(),

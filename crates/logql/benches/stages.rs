@@ -31,8 +31,10 @@ fn lines() -> Lines {
     let levels = ["info", "info", "info", "warn", "error"];
     let mut all = Lines { json: vec![], logfmt: vec![], access: vec![], packed: vec![], colored: vec![] };
     for row in 0..ROWS {
-        let (level, id) = (levels[row % 5], row.wrapping_mul(2_654_435_761) % 1_000_000);
-        let (path, status) = (["/api/v1/cart", "/api/v1/users/42", "/healthz"][row % 3], 200 + row % 4 * 100);
+        let level = levels[row % 5];
+        let id = row.wrapping_mul(2_654_435_761) % 1_000_000;
+        let path = ["/api/v1/cart", "/api/v1/users/42", "/healthz"][row % 3];
+        let status = 200 + row % 4 * 100;
         all.json.push(format!(
             r#"{{"ts":"2026-10-01T12:{:02}:{:02}.123Z","level":"{level}","msg":"request \"done\"","caller":"http/server.go:214","trace_id":"4bf92f3577b34da6a3ce929d{id:08}","http":{{"method":"GET","path":"{path}","status":{status}}},"duration_ms":{}.5,"tags":["a","b"]}}"#,
             row / 60 % 60, row % 60, id % 900,

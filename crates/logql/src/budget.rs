@@ -121,7 +121,9 @@ impl MemoryPool {
     /// `held` is the memory of the query, including these bytes.
     fn take(&self, bytes: u64, held: u64, tenant: Option<&AtomicU64>) -> Result<(), BudgetError> {
         let add = |counter: &AtomicU64| counter.fetch_add(bytes, Ordering::Relaxed).saturating_add(bytes);
-        let (limit, used, of_tenant) = (self.limit.as_u64(), add(&self.used), tenant.map(add));
+        let limit = self.limit.as_u64();
+        let used = add(&self.used);
+        let of_tenant = tenant.map(add);
         let free = limit.saturating_sub(used);
         let with_reserve = limit.saturating_add(limit / RESERVE_DIVISOR).saturating_sub(used);
         let is_small = of_tenant.is_some_and(|held| held <= with_reserve / RESERVE_DIVISOR);
@@ -270,7 +272,8 @@ mod tests {
     fn a_query_may_hold_what_is_still_free() {
         let pool = MemoryPool::new(ByteSize::bytes(1000));
         let query = || Memory::of(&QueryBudget::of_pool(ByteSize::bytes(600), &pool, StopFlag::default()));
-        let (mut first, mut second) = (query(), query());
+        let mut first = query();
+        let mut second = query();
         assert_eq!(first.take(601), Err(BudgetError::Memory(ByteSize::bytes(600))));
         assert_eq!(first.take(501), Err(BudgetError::Pool(ByteSize::bytes(1000))));
         assert_eq!(first.take(500), Ok(()));

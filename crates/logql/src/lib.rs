@@ -18,7 +18,8 @@
 //! let labels = Labels::from_pairs([("app", "shop")])?;
 //! for (second, line) in [(10, "status=200"), (20, "status=500"), (30, "status=503")] {
 //!     let order = RowOrder { timestamp: Timestamp::from_secs(second), stamp: PushStamp(0), index: 0 };
-//!     let (stream, line) = (StreamId::of(&labels), line.as_bytes());
+//!     let stream = StreamId::of(&labels);
+//!     let line = line.as_bytes();
 //!     evaluation.add([InputRow { stream, labels: &labels, order, line, metadata: &[], level: None }])?;
 //! }
 //!

@@ -128,7 +128,8 @@ impl RowFilter {
         budget: &Arc<QueryBudget>,
     ) -> Result<Vec<usize>, EvalError> {
         let stages = self.stages.as_ref().map_err(|problem| EvalError::Filter(problem.clone()))?;
-        let (mut work, mut matching) = (Row::within(now, budget), Vec::new());
+        let mut work = Row::within(now, budget);
+        let mut matching = Vec::new();
         for (place, row) in rows.into_iter().enumerate() {
             budget.check()?;
             row.load_into(&mut work);

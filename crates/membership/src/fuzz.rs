@@ -70,7 +70,8 @@ pub(crate) struct Victim {
 
 impl Victim {
     pub(crate) async fn start() -> anyhow::Result<Self> {
-        let ((inbox, incoming), (outgoing, answers)) = (mpsc::channel(1), mpsc::channel(1));
+        let (inbox, incoming) = mpsc::channel(1);
+        let (outgoing, answers) = mpsc::channel(1);
         let (rejections, last_rejection) = watch::channel(None);
         let gate = Gate::default();
         let socket = Channels { gate: gate.clone(), incoming, outgoing, rejections };

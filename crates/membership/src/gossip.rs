@@ -178,7 +178,8 @@ impl Gossip {
         };
         scope.spawn("gossip", exchange.run(scope.clone()));
         if options.seeds.iter().any(|seed| seed.parse::<SocketAddr>().is_err()) {
-            let (shared, stop) = (Arc::clone(&self.0), scope.clone());
+            let shared = Arc::clone(&self.0);
+            let stop = scope.clone();
             scope.spawn("seed search", async move {
                 let Shared { search, env, options, .. } = &*shared;
                 stop.until_cancelled(search.run(env, options.interval, || resolve(&options.seeds))).await;
@@ -283,7 +284,8 @@ impl Exchange {
         let mut phases = self.shared.phase.subscribe();
         let mut ended = std::pin::pin!(handle.termination_watcher());
         loop {
-            let (mut pairs, load) = (self.own_pairs(), (self.shared.options.load)());
+            let mut pairs = self.own_pairs();
+            let load = (self.shared.options.load)();
             pairs.push((LOAD.to_owned(), load.to_string()));
             handle.with_chitchat(|chitchat| publish(chitchat, &pairs)).await;
             handle.with_chitchat(|chitchat| self.observe(chitchat, load)).await;

@@ -195,7 +195,8 @@ mod tests {
 
     fn other(node: u128, address: &str, state: MemberState, started: i64) -> Member {
         let process = ProcessInfo { started: Timestamp::from_secs(started), ..ProcessInfo::default() };
-        let (node, address) = (NodeId::from_u128(node), address.parse().unwrap());
+        let node = NodeId::from_u128(node);
+        let address = address.parse().unwrap();
         Member { kind: ServiceKind::Ingester, node, address, state, process: Arc::new(process) }
     }
 

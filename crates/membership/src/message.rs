@@ -77,7 +77,8 @@ pub(crate) struct DigestEntry<'a> {
 impl DigestEntry<'_> {
     /// The entry of a peer that knows exactly this state.
     pub(crate) fn of(id: &ChitchatId, state: &NodeState) -> Self {
-        let (heartbeat, mut encoded) = (u64::from(state.heartbeat()), id.serialize_to_vec());
+        let heartbeat = u64::from(state.heartbeat());
+        let mut encoded = id.serialize_to_vec();
         for number in [heartbeat, state.last_gc_version(), state.max_version()] {
             number.serialize(&mut encoded);
         }
@@ -102,7 +103,8 @@ impl<'a> Message<'a> {
         if kind == SYN || kind == SYN_ACK {
             for _ in 0..read::<u16>(rest)? {
                 let start = *rest;
-                let (id, heartbeat) = (read_id(rest)?, read(rest)?);
+                let id = read_id(rest)?;
+                let heartbeat = read(rest)?;
                 read::<[u8; 16]>(rest)?;
                 message.digest.push(DigestEntry { id, heartbeat, encoded: consumed(start, rest).into() });
             }
@@ -206,10 +208,12 @@ fn read_update<'a>(rest: &mut &'a [u8]) -> Result<Update<'a>, Rejection> {
     }
     let id = read_id(rest)?;
     read::<[u8; 16]>(rest)?;
-    let (mut pairs, mut size) = (Vec::new(), 0);
+    let mut pairs = Vec::new();
+    let mut size = 0;
     while let Some(pair) = rest.strip_prefix(&[1]) {
         *rest = pair;
-        let (key, value) = (read_text(rest)?, read_text(rest)?);
+        let key = read_text(rest)?;
+        let value = read_text(rest)?;
         read::<[u8; 9]>(rest)?;
         // `chitchat` panics if the first character of a key has several bytes.
         if !key.is_ascii() {

@@ -85,7 +85,8 @@ mod tests {
         // Second at which the name resolves, then: second of the last miss, end of the search, addresses.
         for (resolves_at, want) in [(0, (None, 1, 1)), (7, (Some(6), 8, 1)), (600, (Some(59), 60, 0))] {
             run(1, async |world| {
-                let (env, search) = (&world.env, SeedSearch::default());
+                let env = &world.env;
+                let search = SeedSearch::default();
                 let start = env.clock.monotonic();
                 let second = |time: Monotonic| time.since(start).as_secs();
                 let resolve = || async {

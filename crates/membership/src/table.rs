@@ -111,7 +111,8 @@ mod tests {
     const TIMEOUT: Duration = Duration::from_secs(60);
 
     fn record(kind: ServiceKind, node: u128, phase: ProcessPhase) -> Option<Record> {
-        let (node, address) = (NodeId::from_u128(node), "a:1".parse().unwrap());
+        let node = NodeId::from_u128(node);
+        let address = "a:1".parse().unwrap();
         let member = Member { kind, node, address, state: MemberState::Active, process: Arc::default() };
         Some(Record { phase, members: vec![member] })
     }

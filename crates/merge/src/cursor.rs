@@ -87,7 +87,8 @@ impl<'s> Cursor<'s> {
                 {
                     let time = span.chunk.times().map_err(|error| input.damaged(error))?[row];
                     let stamp = span.chunk.stamps(decoder).map_err(|error| input.damaged(error))?.get(row);
-                    let (segment, span) = (input.input.id, Rc::clone(span));
+                    let segment = input.input.id;
+                    let span = Rc::clone(span);
                     return Ok(Some(RowRef { time, stamp, segment, span, row }));
                 }
                 if self.unread[span.number as usize] == 0 {
@@ -105,7 +106,8 @@ impl<'s> Cursor<'s> {
         free_bytes: &mut u64,
         decoder: &mut Decoder,
     ) -> Result<(), MergeError> {
-        let (InputSpan { stream, span, .. }, input) = (*next, self.input);
+        let InputSpan { stream, span, .. } = *next;
+        let input = self.input;
         let decoded = self.switch_chunk(span.chunk, free_bytes);
         let was_evicted = decoded.is_none() && self.evicted.contains(&span.chunk);
         let chunk = match decoded {

@@ -48,7 +48,8 @@ impl<'a> OpenInput<'a> {
             {
                 continue;
             }
-            let (chunk, index) = (self.chunk(number)?, self.segment.index());
+            let chunk = self.chunk(number)?;
+            let index = self.segment.index();
             let mut visible = OrdinalSet::none(info.rows as u32);
             for run in chunk.streams(decoder).map_err(|error| self.damaged(error))? {
                 let id = index.stream_id(run.stream).map_err(|error| self.damaged(error))?;

@@ -21,7 +21,8 @@
 //!     let mut writer = SegmentWriter::new(provenance(id), Effort::Fresh);
 //!     writer.start_stream(&r#"{app="shop"}"#.parse()?)?;
 //!     writer.push(&Row { timestamp: Timestamp::EPOCH, line: b"paid", metadata: &[], level: None }, None)?;
-//!     let (id, bytes) = (SegmentId::from_u128(id), writer.finish().bytes.into());
+//!     let id = SegmentId::from_u128(id);
+//!     let bytes = writer.finish().bytes.into();
 //!     inputs.push(MergeInput { id, bytes, applied: Vec::new(), skipped_chunks: Default::default() });
 //! }
 //!
@@ -147,7 +148,9 @@ pub fn merge(
     let budget =
         QueryBudget::of_pool(FILTER_MEMORY, &MemoryPool::new(ByteSize::bytes(u64::MAX)), stop.clone());
     let mut hider = RowHider::new(Arc::clone(hidden)).within(&budget);
-    let (mut open, mut decoder, mut hidden_rows) = (Vec::with_capacity(inputs.len()), Decoder::new(), 0);
+    let mut open = Vec::with_capacity(inputs.len());
+    let mut decoder = Decoder::new();
+    let mut hidden_rows = 0;
     for input in inputs {
         let mut input = OpenInput::new(input)?;
         hidden_rows += input.hide_rows(hidden, &mut hider, &mut decoder)?;
@@ -248,7 +251,8 @@ impl<'a> Merge<'a> {
     }
 
     fn copy_chunk(&mut self, chunk: InputChunk, streams: &[u32]) -> Result<(), MergeError> {
-        let (InputChunk { input, number }, inputs) = (chunk, self.inputs);
+        let InputChunk { input, number } = chunk;
+        let inputs = self.inputs;
         let open = &inputs[input];
         let source = self.sources[input].as_ref().ok_or(WriteError::Copy)?;
         let written = self.writer.copy_chunk(source, &self.copied[input], number, streams, &mut self.decoder);
@@ -288,7 +292,8 @@ impl<'a> Merge<'a> {
             order.extend(head.as_ref().map(|row| Reverse((row.time, row.stamp, index))));
             heads.push(head);
         }
-        let (id, mut tied) = (StreamId::of(&stream.labels), Vec::new());
+        let id = StreamId::of(&stream.labels);
+        let mut tied = Vec::new();
         while let Some(Reverse((time, _, index))) = order.pop() {
             let next = self.cursors[inputs[index]].next_row(&mut self.free_bytes, &mut self.decoder)?;
             order.extend(next.as_ref().map(|row| Reverse((row.time, row.stamp, index))));

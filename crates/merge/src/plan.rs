@@ -74,7 +74,8 @@ fn add_streams(
         Some(histograms) => histograms.streams_among(&OrdinalSet::all(index.streams()))?,
         None => Vec::new(),
     };
-    let (mut walk, mut spans) = (index.walk(), Vec::new());
+    let mut walk = index.walk();
+    let mut spans = Vec::new();
     for stream in 0..index.streams() {
         walk.spans(stream, &mut spans)?;
         spans.retain(|span| {

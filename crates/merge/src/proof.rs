@@ -94,7 +94,8 @@ fn contents<'a>(
 }
 
 fn sum_of(segment: &Segment, bytes: &Bytes, chunks: impl Iterator<Item = u32>) -> Result<RowSum, ReadError> {
-    let (mut sum, mut decoder) = (RowSum::default(), Decoder::new());
+    let mut sum = RowSum::default();
+    let mut decoder = Decoder::new();
     for number in chunks {
         let chunk = segment.chunk_of(bytes, number, Columns { stamps: false, ..Columns::ALL })?;
         for run in chunk.streams(&mut decoder)? {

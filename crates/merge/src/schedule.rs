@@ -86,8 +86,10 @@ impl Schedule<'_> {
     /// Takes the spans of a stream until it ends or must wait.
     fn advance(&mut self, stream: u32) {
         let streams = self.streams;
-        let (spans, start) = (&streams[stream as usize].spans, self.next_spans[stream as usize]);
-        let (mut end, mut last_time) = (start, None);
+        let spans = &streams[stream as usize].spans;
+        let start = self.next_spans[stream as usize];
+        let mut end = start;
+        let mut last_time = None;
         while let Some(next) = spans.get(end) {
             // Overlapping spans must be merged in one step.
             let overlaps = last_time.is_some_and(|last| last >= next.span.first_time);

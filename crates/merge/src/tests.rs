@@ -16,8 +16,10 @@ const STREAMS: [&str; 4] = [r#"{app="a"}"#, r#"{app="b", pod="1"}"#, r#"{app="b"
 type Rows = BTreeMap<(usize, i64, String, String), (u128, u32)>;
 
 fn provenance(id: u128, inputs: Vec<SegmentId>) -> Provenance {
-    let (siblings, applied_deletes) = (Vec::new(), Vec::new());
-    let (id, uploader) = (SegmentId::from_u128(id), NodeId::from_u128(1));
+    let siblings = Vec::new();
+    let applied_deletes = Vec::new();
+    let id = SegmentId::from_u128(id);
+    let uploader = NodeId::from_u128(1);
     Provenance { id, uploader, inputs, siblings, applied_deletes }
 }
 
@@ -33,13 +35,15 @@ fn build(id: u128, rows: &Rows) -> MergeInput {
         builder.push(stream, &row, Some(stamp)).unwrap();
     }
     let built = builder.finish(provenance(id, Vec::new()), Effort::Fresh).unwrap();
-    let (id, bytes) = (SegmentId::from_u128(id), built.bytes.into());
+    let id = SegmentId::from_u128(id);
+    let bytes = built.bytes.into();
     MergeInput { id, bytes, applied: Vec::new(), skipped_chunks: BTreeSet::new() }
 }
 
 fn read(bytes: &Bytes) -> Rows {
     let segment = Segment::open(bytes, bytes.len() as u64).unwrap();
-    let (mut rows, mut decoder) = (Rows::new(), Decoder::new());
+    let mut rows = Rows::new();
+    let mut decoder = Decoder::new();
     for number in 0..segment.totals().chunks {
         let chunk = segment.chunk_of(bytes, number, Columns::ALL).unwrap();
         for run in chunk.streams(&mut decoder).unwrap() {
@@ -88,7 +92,8 @@ fn random_rows(random: &Random, most: u64) -> Rows {
 fn merged_rows_are_the_union_of_all_inputs() {
     for seed in 0..60 {
         let random = Random::from_seed(seed);
-        let (mut all, mut total) = (Rows::new(), 0);
+        let mut all = Rows::new();
+        let mut total = 0;
         let mut inputs = Vec::new();
         for id in 0..=random.below(6) {
             let rows = random_rows(&random, if seed % 10 == 0 { 400 } else { 40 });
@@ -155,7 +160,8 @@ fn nothing_is_left_if_all_rows_are_hidden() {
 #[test]
 fn damage_names_the_input() {
     let rows = random_rows(&Random::from_seed(3), 20);
-    let (intact, mut damaged) = (build(1, &rows), build(2, &rows));
+    let intact = build(1, &rows);
+    let mut damaged = build(2, &rows);
     let mut found = 0;
     for at in (0..damaged.bytes.len()).step_by(7) {
         let original = damaged.bytes.clone();
@@ -234,20 +240,24 @@ fn check_merge(id: u128, inputs: &[MergeInput], hidden: HiddenRows, expected: &R
     let bytes = Bytes::from(output.segment.unwrap().bytes);
     let segment = verify(&bytes).unwrap();
     assert!(read(&bytes) == *expected);
-    let (filter, chunks, mut decoder) = (segment.filter().unwrap(), segment.totals().chunks, Decoder::new());
+    let filter = segment.filter().unwrap();
+    let chunks = segment.totals().chunks;
+    let mut decoder = Decoder::new();
     let resolve = |probe: Probe| {
         let pages: Vec<Bytes> =
             probe.ranges().map(|page| bytes.slice(page.start as usize..page.end as usize)).collect();
         probe.chunks(&pages).unwrap()
     };
-    let (mut probes, mut hits) = (0_usize, 0_usize);
+    let mut probes = 0_usize;
+    let mut hits = 0_usize;
     for number in 0..chunks {
         let chunk = segment.chunk_of(&bytes, number, Columns::ALL).unwrap();
         assert!(resolve(filter.substring(b" padding ")).contains(number));
         for row in (0..chunk.rows()).step_by(7) {
             let found = resolve(filter.field(&chunk.lines(&mut decoder).unwrap().get(row)[3..20]));
             assert!(found.contains(number));
-            (probes, hits) = (probes + 1, hits + found.len());
+            probes = probes + 1;
+            hits = hits + found.len();
             for (name, value) in chunk.row_metadata(row, &mut decoder).unwrap() {
                 assert!(resolve(filter.metadata(name, value, OrdinalSet::all(chunks))).contains(number));
             }
@@ -264,7 +274,8 @@ fn count_copies(inputs: &[MergeInput], hidden: HiddenRows) -> usize {
     for input in &mut open {
         input.hide_rows(&hidden, &mut RowHider::new(Arc::clone(&hidden)), &mut Decoder::new()).unwrap();
     }
-    let (streams, stop) = (plan::list_streams(&open).unwrap(), StopFlag::default());
+    let streams = plan::list_streams(&open).unwrap();
+    let stop = StopFlag::default();
     let writer = SegmentWriter::new(provenance(9, Vec::new()), Effort::Merged);
     let steps = Merge::new(&open, &streams, writer, &stop).schedule();
     steps.iter().filter(|step| matches!(step, Step::Copy { .. })).count()
@@ -281,7 +292,9 @@ fn large_chunks_are_copied_unless_they_overlap() {
         (vec![[0..50, 50..100], [50..100, 0..50]], 1),
     ];
     for (flushes, copies) in cases {
-        let (random, mut all, mut inputs) = (Random::from_seed(1), Rows::new(), Vec::new());
+        let random = Random::from_seed(1);
+        let mut all = Rows::new();
+        let mut inputs = Vec::new();
         for (id, seconds) in (1..).zip(&flushes) {
             let mut rows = Rows::new();
             add_rows(&mut rows, &random, 1, seconds[0].clone(), 300);
@@ -360,9 +373,12 @@ fn only_chunks_with_hidden_rows_are_rewritten() {
 fn merges_of_merges_keep_all_rows() {
     let mut copies = 0;
     for seed in 0..12 {
-        let (random, mut all, mut outputs) = (Random::from_seed(seed), Rows::new(), Vec::new());
+        let random = Random::from_seed(seed);
+        let mut all = Rows::new();
+        let mut outputs = Vec::new();
         for id in [100, 200] {
-            let (mut rows, mut inputs) = (Rows::new(), Vec::new());
+            let mut rows = Rows::new();
+            let mut inputs = Vec::new();
             for number in 0..=random.below(4) {
                 let start = 40 * random.below(12) as i64;
                 let flushed = flush(&random, start..start + 40, [random.below(3) > 0, random.below(3) > 0]);
@@ -396,7 +412,9 @@ fn merges_of_merges_keep_all_rows() {
 /// Four chunks cover the same two streams, so each stream goes through all of them.
 #[test]
 fn chunks_stay_decoded_only_within_the_limit() {
-    let (random, mut all, mut flushes) = (Random::from_seed(1), Rows::new(), Vec::new());
+    let random = Random::from_seed(1);
+    let mut all = Rows::new();
+    let mut flushes = Vec::new();
     for id in 1..=4 {
         let mut rows = Rows::new();
         add_rows(&mut rows, &random, 1, 50 * id..50 * id + 50, 200);
@@ -414,8 +432,11 @@ fn chunks_stay_decoded_only_within_the_limit() {
     expected.sort_unstable();
     // A chunk has about 580 KiB. The current one does not count.
     for (limit, most_kept) in [(0, 0), (1 << 20, 1), (MAX_KEPT_BYTES, 3)] {
-        let (mut cursor, mut decoder) = (Cursor::new(&open[0]), Decoder::new());
-        let (mut free_bytes, mut least_free, mut found) = (limit, limit, Vec::new());
+        let mut cursor = Cursor::new(&open[0]);
+        let mut decoder = Decoder::new();
+        let mut free_bytes = limit;
+        let mut least_free = limit;
+        let mut found = Vec::new();
         streams.iter().flat_map(|stream| &stream.spans).for_each(|span| cursor.expect_span(span));
         for stream in &streams {
             stream.spans.iter().for_each(|span| cursor.add_span(*span));

@@ -91,7 +91,8 @@ impl<'a> Reader<'a> {
         if self.array()? != [VERSION] {
             return None;
         }
-        let (name, ordinal) = (self.string()?.to_owned(), self.count()?);
+        let name = self.string()?.to_owned();
+        let ordinal = self.count()?;
         let mut memory = Memory::default();
         for _ in 0..self.count()? {
             memory.numbers.insert(u128::from_le_bytes(self.array()?), i64::from_le_bytes(self.array()?));

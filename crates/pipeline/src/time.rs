@@ -88,14 +88,17 @@ pub(crate) fn parse_rfc3339(text: &[u8]) -> Option<Timestamp> {
     }
     let two = |at: usize| number(&head[at..at + 2]);
     let date = jiff::civil::Date::new(number(&head[..4])? as i16, two(5)? as i8, two(8)? as i8).ok()?;
-    let (hour, minute, second) = (two(11)?, two(14)?, two(17)?);
+    let hour = two(11)?;
+    let minute = two(14)?;
+    let second = two(17)?;
     if hour > 23 || minute > 59 || second > 59 {
         return None;
     }
     let mut nanos = 0;
     if let [b'.' | b',', tail @ ..] = rest {
         let (digits, zone) = tail.split_at(tail.iter().take_while(|byte| byte.is_ascii_digit()).count());
-        (nanos, rest) = (fraction(digits, NANOS_PER_SECOND)?, zone);
+        nanos = fraction(digits, NANOS_PER_SECOND)?;
+        rest = zone;
     }
     let offset_minutes = match rest {
         b"Z" => 0,

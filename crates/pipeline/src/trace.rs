@@ -34,7 +34,8 @@ pub(crate) fn describe_release(trace: &mut Vec<String>, stage: &str, entry: &Ent
 }
 
 fn compare(effects: &mut Vec<String>, kind: &str, base: &Labels, before: &Fields, after: &Fields) {
-    let (before, after) = (before.all(base), after.all(base));
+    let before = before.all(base);
+    let after = after.all(base);
     for (name, value) in after.iter().filter(|(name, value)| before.get(*name) != Some(*value)) {
         effects.push(format!("{kind} {name} = {}", quote_bytes(value)));
     }

@@ -45,7 +45,8 @@ fn existing_declarations_are_unchanged() {
 /// The compiler refuses a new field with a reserved number or name.
 #[test]
 fn retired_fields_are_reserved() {
-    let (pool, frozen) = (compile(), frozen());
+    let pool = compile();
+    let frozen = frozen();
     for line in frozen.iter().filter(|line| line.ends_with(RETIRED)) {
         let words: Vec<&str> = line.split(' ').collect();
         let (message, name) = words[0].rsplit_once('.').unwrap();

@@ -118,7 +118,8 @@ impl Connections {
     /// The connection breaks when the process becomes silent.
     async fn open(&self, address: &Address) -> Result<SendRequest<Body>, BoxError> {
         let watch = self.0.keepalive.watch(address, || {
-            let (this, address) = (self.clone(), address.clone());
+            let this = self.clone();
+            let address = address.clone();
             self.0.scope.spawn("forwarding keepalive", async move {
                 let probes = this.0.keepalive.run(&address, |sender| this.probe(&address, sender));
                 this.0.scope.until_cancelled(Box::pin(probes)).await;

@@ -263,7 +263,8 @@ impl Links {
             let Some(client) = client else {
                 return unavailable("an upgrade that the client did not ask for");
             };
-            let (server, scope) = (hyper::upgrade::on(&mut response), self.tunnels.clone());
+            let server = hyper::upgrade::on(&mut response);
+            let scope = self.tunnels.clone();
             self.tunnels.spawn("forwarded websocket", async move {
                 scope.until_cancelled(tunnel::connect(client, server)).await;
             });

@@ -25,8 +25,8 @@ pub(crate) struct Watch(watch::Receiver<bool>);
 impl Keepalive {
     /// The settings for gRPC apply.
     pub(crate) fn new(server: &ServerSettings) -> Self {
-        let (period, timeout) =
-            (server.grpc_server_keepalive_time.to_std(), server.grpc_server_keepalive_timeout.to_std());
+        let period = server.grpc_server_keepalive_time.to_std();
+        let timeout = server.grpc_server_keepalive_timeout.to_std();
         Self { period, timeout, is_silent: Mutex::default() }
     }
 
@@ -50,7 +50,8 @@ impl Keepalive {
         address: &Address,
         probe: impl Fn(S) -> F,
     ) {
-        let (mut state, mut failures) = (S::default(), 0);
+        let mut state = S::default();
+        let mut failures = 0;
         loop {
             tokio::time::sleep(self.period).await;
             let answer = tokio::time::timeout(self.timeout, probe(state)).await;

@@ -162,7 +162,8 @@ mod tests {
 
     #[test]
     fn keys_are_spread_evenly_and_few_move() {
-        let (before, after) = (Ring::new(nodes(9)), Ring::new(nodes(10)));
+        let before = Ring::new(nodes(9));
+        let after = Ring::new(nodes(10));
         let mut owned: HashMap<NodeId, usize> = HashMap::new();
         let mut moved = 0;
         for number in 0..10_000 {

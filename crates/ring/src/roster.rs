@@ -140,7 +140,8 @@ impl Roster {
     /// all registered nodes of a quorum of zones, or of all zones if there are fewer.
     pub fn admits(&self, new: NodeId, witnesses: &BTreeSet<NodeId>) -> bool {
         let mut all = BTreeSet::new();
-        let (mut informed, mut uninformed) = (BTreeSet::new(), BTreeSet::new());
+        let mut informed = BTreeSet::new();
+        let mut uninformed = BTreeSet::new();
         let mut needed = 0;
         for (node, entry) in self.entries().filter(|(node, _)| *node != new) {
             let zone = self.zone(node);

@@ -36,7 +36,8 @@ pub fn shuffle_shard(
     let order = shuffle(tenant, candidates);
     let mut sets = Vec::new();
     for first in 0..size.min(order.len()) {
-        let (mut nodes, mut zones) = (Vec::new(), Vec::new());
+        let mut nodes = Vec::new();
+        let mut zones = Vec::new();
         for candidate in order[first..].iter().chain(&order[..first]) {
             let zone = Zone::of(candidate.node, candidate.zone);
             if nodes.len() < replication_factor && !zones.contains(&zone) {

@@ -56,7 +56,8 @@ impl Host {
             return Ok(Arc::clone(&self.transport));
         }
         let remote = self.settings.grpc_transport(client, &self.members)?;
-        let (here, local) = (self.here.clone(), self.local.clone());
+        let here = self.here.clone();
+        let local = self.local.clone();
         Ok(Arc::new(ClusterTransport { here, local, remote }))
     }
 
@@ -65,7 +66,8 @@ impl Host {
     /// Processes of a cluster share their settings, so a server accepts what a client may send, and the reverse. With
     /// Loki's defaults alone, clients may send 100 MB, but servers accept 4 MB.
     pub fn grpc_services(&self) -> GrpcServices {
-        let (server, client) = (&self.settings.server, &self.settings.ingester_client.grpc_client_config);
+        let server = &self.settings.server;
+        let client = &self.settings.ingester_client.grpc_client_config;
         GrpcServices::new(MessageLimits {
             max_receive_bytes: server.grpc_server_max_recv_msg_size.max(client.max_send_msg_size).as_usize(),
             max_send_bytes: server.grpc_server_max_send_msg_size.max(client.max_recv_msg_size).as_usize(),

@@ -189,7 +189,8 @@ impl Ingester for Local {
         context: TenantContext,
         request: ReadRequest,
     ) -> Result<StreamResponse<ReadHead, ReadBatch>, CallError> {
-        let (service, deadline) = (self.find_ingester()?, context.call.deadline);
+        let service = self.find_ingester()?;
+        let deadline = context.call.deadline;
         Ok(end_at_deadline(deadline, within(deadline, service.read(context, request)).await?))
     }
 
@@ -198,7 +199,8 @@ impl Ingester for Local {
         context: TenantContext,
         request: LabelsRequest,
     ) -> Result<StreamResponse<ReadHead, TextBatch>, CallError> {
-        let (service, deadline) = (self.find_ingester()?, context.call.deadline);
+        let service = self.find_ingester()?;
+        let deadline = context.call.deadline;
         Ok(end_at_deadline(deadline, within(deadline, service.labels(context, request)).await?))
     }
 
@@ -207,7 +209,8 @@ impl Ingester for Local {
         context: TenantContext,
         request: HistogramRequest,
     ) -> Result<StreamResponse<ReadHead, HistogramBatch>, CallError> {
-        let (service, deadline) = (self.find_ingester()?, context.call.deadline);
+        let service = self.find_ingester()?;
+        let deadline = context.call.deadline;
         Ok(end_at_deadline(deadline, within(deadline, service.histogram(context, request)).await?))
     }
 
@@ -238,7 +241,8 @@ impl Planner for Local {
         context: TenantContext,
         request: PlanRequest,
     ) -> Result<StreamResponse<PlanHead, PlannedSegment>, CallError> {
-        let (service, deadline) = (self.find_planner()?, context.call.deadline);
+        let service = self.find_planner()?;
+        let deadline = context.call.deadline;
         Ok(end_at_deadline(deadline, within(deadline, service.plan(context, request)).await?))
     }
 
@@ -247,7 +251,8 @@ impl Planner for Local {
         context: TenantContext,
         request: PlanLabelsRequest,
     ) -> Result<StreamResponse<PlanHead, TextBatch>, CallError> {
-        let (service, deadline) = (self.find_planner()?, context.call.deadline);
+        let service = self.find_planner()?;
+        let deadline = context.call.deadline;
         Ok(end_at_deadline(deadline, within(deadline, service.labels(context, request)).await?))
     }
 
@@ -256,7 +261,8 @@ impl Planner for Local {
         context: TenantContext,
         request: PlanHistogramRequest,
     ) -> Result<StreamResponse<PlanHead, HistogramBatch>, CallError> {
-        let (service, deadline) = (self.find_planner()?, context.call.deadline);
+        let service = self.find_planner()?;
+        let deadline = context.call.deadline;
         Ok(end_at_deadline(deadline, within(deadline, service.histogram(context, request)).await?))
     }
 
@@ -277,7 +283,8 @@ impl WorkQueue for Local {
         context: CallContext,
         request: PullRequest,
     ) -> Result<CallStream<Assignment>, CallError> {
-        let (service, deadline) = (self.find_work_queue()?, context.deadline);
+        let service = self.find_work_queue()?;
+        let deadline = context.deadline;
         Ok(until(deadline, within(deadline, service.pull(context, request)).await?))
     }
 
@@ -287,7 +294,8 @@ impl WorkQueue for Local {
         head: ReportHead,
         parts: CallStream<ResultPart>,
     ) -> Result<ReportResponse, CallError> {
-        let (service, deadline) = (self.find_work_queue()?, context.deadline);
+        let service = self.find_work_queue()?;
+        let deadline = context.deadline;
         within(deadline, service.report(context, head, report_with_end(parts))).await
     }
 }
@@ -299,7 +307,8 @@ impl Tail for Local {
         context: TenantContext,
         request: SubscribeRequest,
     ) -> Result<StreamResponse<TailStart, TailEvent>, CallError> {
-        let (service, deadline) = (self.find("tail", |services| services.tail)?, context.call.deadline);
+        let service = self.find("tail", |services| services.tail)?;
+        let deadline = context.call.deadline;
         Ok(end_at_deadline(deadline, within(deadline, service.subscribe(context, request)).await?))
     }
 }

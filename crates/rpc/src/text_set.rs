@@ -33,7 +33,9 @@ impl TextSet {
 
     /// The sorted texts, in batches of about `batch_bytes`.
     pub fn into_batches(self, batch_bytes: usize) -> Vec<TextBatch> {
-        let (mut batches, mut batch, mut bytes) = (Vec::new(), TextBatch::default(), 0);
+        let mut batches = Vec::new();
+        let mut batch = TextBatch::default();
+        let mut bytes = 0;
         for text in self.texts {
             bytes += text.len();
             batch.texts.push(text);

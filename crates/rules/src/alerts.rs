@@ -188,7 +188,8 @@ impl ActiveAlert {
     }
 
     fn transition(&self, labels: &Labels, from: Option<AlertState>, at: Timestamp) -> Transition {
-        let (labels, annotations) = (labels.clone(), self.annotations.clone());
+        let labels = labels.clone();
+        let annotations = self.annotations.clone();
         Transition { labels, annotations, value: self.value, from, to: self.state, at }
     }
 

@@ -93,8 +93,8 @@ impl Expansion {
         context: &TemplateContext<'_>,
         budget: &mut RuleBudget<'_>,
     ) -> Result<(), Interruption> {
-        let (labels, annotations) =
-            (parse(rule, &rule.labels, budget)?, parse(rule, &rule.annotations, budget)?);
+        let labels = parse(rule, &rule.labels, budget)?;
+        let annotations = parse(rule, &rule.annotations, budget)?;
         let work = AlertWork::default();
         let input =
             TemplateInput { context, answers: &self.answers, work: &work, is_stopped: budget.is_stopped };

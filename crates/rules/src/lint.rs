@@ -100,7 +100,8 @@ impl RuleFiles {
         }
         let key = (namespace.to_owned(), group.name.clone());
         if let Some(first) = self.origins.insert(key, node.origin().clone()) {
-            let (name, namespace) = (quoted(&group.name), quoted(namespace));
+            let name = quoted(&group.name);
+            let namespace = quoted(namespace);
             return Err(problem(
                 node,
                 format!("namespace {namespace} already has a group {name}, at {first}"),
@@ -133,7 +134,8 @@ impl RuleFiles {
 
 /// Each document, with the number of lines before it.
 fn split_documents(text: &str) -> Vec<(usize, String)> {
-    let (mut documents, mut current) = (Vec::new(), (0, String::new()));
+    let mut documents = Vec::new();
+    let mut current = (0, String::new());
     for (index, line) in text.split_inclusive('\n').enumerate() {
         if line.trim_end() == "---" {
             documents.push(std::mem::replace(&mut current, (index + 1, String::new())));

@@ -86,7 +86,8 @@ impl QueryResult {
         budget: &mut RuleBudget<'_>,
     ) -> Result<Self, InvalidRows> {
         let parts = parts(columns, kind)?;
-        let (mut result, mut seen) = (Self::default(), BTreeSet::new());
+        let mut result = Self::default();
+        let mut seen = BTreeSet::new();
         for cells in rows {
             budget.steps(parts.len())?;
             let (sample, annotations) = read_row(&parts, cells);
@@ -118,7 +119,8 @@ impl From<Vec<Sample>> for QueryResult {
 
 fn parts<'a>(columns: &[Column<'a>], kind: RuleKind) -> Result<Vec<Part<'a>>, InvalidRows> {
     let value = value_column(columns)?;
-    let (mut parts, mut names) = (Vec::with_capacity(columns.len()), BTreeSet::new());
+    let mut parts = Vec::with_capacity(columns.len());
+    let mut names = BTreeSet::new();
     for &Column { name, .. } in columns {
         if !names.insert(name) {
             return Err(InvalidRows::RepeatedName(name.to_owned()));
@@ -152,7 +154,9 @@ fn value_column<'a>(columns: &[Column<'a>]) -> Result<Option<&'a str>, InvalidRo
 }
 
 fn read_row(parts: &[Part<'_>], cells: Vec<Option<String>>) -> (Sample, BTreeMap<String, String>) {
-    let (mut labels, mut annotations, mut value) = (Vec::new(), BTreeMap::new(), 1.0);
+    let mut labels = Vec::new();
+    let mut annotations = BTreeMap::new();
+    let mut value = 1.0;
     for (part, cell) in parts.iter().zip(cells) {
         match (*part, cell.filter(|text| !text.is_empty())) {
             (Part::Value, text) => value = text.and_then(|text| text.parse().ok()).unwrap_or(f64::NAN),

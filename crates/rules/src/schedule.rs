@@ -61,7 +61,8 @@ mod tests {
         let tenant = "t".parse().unwrap();
         let schedule = Schedule::new(&tenant, "file", "group", Span::from_mins(1));
         let now = Timestamp::from_secs(1_790_813_221);
-        let (last, next) = (schedule.last(now), schedule.next(now));
+        let last = schedule.last(now);
+        let next = schedule.next(now);
         assert!(last <= now && now < next);
         assert_eq!(next.since(last), Span::from_mins(1));
         assert_eq!((schedule.last(last), schedule.last(next)), (last, next));

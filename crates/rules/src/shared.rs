@@ -220,7 +220,8 @@ mod tests {
             r#"sum(bytes_over_time({a="b"}[5m]))"#,
         ]);
         for rule in &program.rules {
-            let (metric, shared) = (rule.metric.as_ref().unwrap(), rule.shared.as_ref().unwrap());
+            let metric = rule.metric.as_ref().unwrap();
+            let shared = rule.shared.as_ref().unwrap();
             let mut results = Vec::new();
             for query in &shared.queries {
                 results.push(evaluate(&larch_logql::parse_metric(query).unwrap(), &lines, now).unwrap());

@@ -65,7 +65,8 @@ impl<'a> Trial<'a> {
     }
 
     pub(crate) fn evaluate_rule(&mut self, index: usize, lines: &[LogLine], now: Timestamp) -> RuleResult {
-        let (group, rule) = (&self.program.group, &self.program.rules[index]);
+        let group = &self.program.group;
+        let rule = &self.program.rules[index];
         if rule.is_sql {
             return Err("the rule has sql, which only a server can run: try it with `larchctl sql`".into());
         }
@@ -73,7 +74,8 @@ impl<'a> Trial<'a> {
         let samples = evaluate(metric, lines, now.minus(group.query_offset))?;
         let budget = &mut RuleBudget::default();
         let RuleKind::Alerting(timing) = rule.kind else {
-            let (limit, series) = (group.limit, samples.len());
+            let limit = group.limit;
+            let series = samples.len();
             if limit > 0 && series as u64 > limit {
                 return Err(format!("exceeded limit of {limit} with {series} series").into());
             }

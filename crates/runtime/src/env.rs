@@ -30,7 +30,8 @@ pub enum Compute {
 impl Env {
     /// The system's clock and randomness.
     pub fn system() -> Self {
-        let (clock, random) = (Arc::new(SystemClock::new()), Arc::new(Random::from_system()));
+        let clock = Arc::new(SystemClock::new());
+        let random = Arc::new(Random::from_system());
         Self { clock, random, compute: Compute::Threads }
     }
 

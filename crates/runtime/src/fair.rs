@@ -90,7 +90,9 @@ mod tests {
 
     #[test]
     fn permits_of_other_tenants_make_room() {
-        let (queue, a, b) = (FairQueue::new(4, 4), "a".parse().unwrap(), "b".parse().unwrap());
+        let queue = FairQueue::new(4, 4);
+        let a = "a".parse().unwrap();
+        let b = "b".parse().unwrap();
         let [_own, other, _third] = [&a, &b, &b].map(|tenant| queue.turn(tenant).now_or_never().unwrap());
         let mut waiting = Box::pin(queue.turn(&a));
         assert!(waiting.as_mut().now_or_never().is_none());

@@ -32,7 +32,8 @@ pub enum Next {
 
 /// Runs a job until it ends or the scope stops. The first pass starts after one interval.
 pub fn spawn_job<J: Job>(scope: &Scope, env: &Env, interval: Duration, mut job: J) {
-    let (inner, env) = (scope.clone(), env.clone());
+    let inner = scope.clone();
+    let env = env.clone();
     scope.spawn(J::NAME, async move {
         loop {
             let wait = env.random.jitter(interval, JITTER);
@@ -77,7 +78,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_job_waits_repeats_and_stops() {
-        let (scope, env) = (Scope::default(), Env::system());
+        let scope = Scope::default();
+        let env = Env::system();
         let passes = Arc::new(AtomicU32::new(0));
         let job = Counter { passes: Arc::clone(&passes), plan: vec![Next::Stop, Next::Wait, Next::Again] };
         spawn_job(&scope, &env, Duration::from_secs(10), job);
@@ -92,7 +94,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_job_stops_with_its_scope() {
-        let (scope, env) = (Scope::default(), Env::system());
+        let scope = Scope::default();
+        let env = Env::system();
         let passes = Arc::new(AtomicU32::new(0));
         let job = Counter { passes: Arc::clone(&passes), plan: Vec::new() };
         spawn_job(&scope, &env, Duration::from_secs(3600), job);

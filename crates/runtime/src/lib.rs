@@ -10,7 +10,8 @@
 //!
 //! # #[tokio::main(flavor = "current_thread")]
 //! # async fn main() {
-//! let (env, scope) = (Env::system(), Scope::default());
+//! let env = Env::system();
+//! let scope = Scope::default();
 //! let inner = scope.clone();
 //! scope.spawn("worker", async move {
 //!     // Waits for an hour, or until the scope is closed.

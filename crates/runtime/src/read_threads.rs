@@ -99,10 +99,13 @@ impl ReadThreads {
         }
         let wakeup = Arc::new(Wakeup::default());
         loop {
-            let (turn, clock, woken) =
-                (self.polls.turn(tenant).await, Arc::clone(&self.env.clock), Arc::clone(&wakeup));
+            let turn = self.polls.turn(tenant).await;
+            let clock = Arc::clone(&self.env.clock);
+            let woken = Arc::clone(&wakeup);
             let slice = self.env.compute(move || {
-                let (_turn, begun, waker) = (turn, clock.monotonic(), Waker::from(Arc::clone(&woken)));
+                let _turn = turn;
+                let begun = clock.monotonic();
+                let waker = Waker::from(Arc::clone(&woken));
                 loop {
                     let polled = work.as_mut().poll(&mut Context::from_waker(&waker));
                     if polled.is_ready()
@@ -140,7 +143,8 @@ mod tests {
 
     #[tokio::test]
     async fn work_changes_its_thread_once_it_is_costly() {
-        let (threads, is_costly) = (ReadThreads::new(&Env::system()), Arc::new(AtomicBool::new(false)));
+        let threads = ReadThreads::new(&Env::system());
+        let is_costly = Arc::new(AtomicBool::new(false));
         let set = Arc::clone(&is_costly);
         let work = async move {
             let first = current().id();
@@ -159,10 +163,11 @@ mod tests {
 
     #[tokio::test]
     async fn costly_work_can_wait_for_a_turn_itself() {
-        let (threads, tenant) =
-            (ReadThreads::with_bounds(&Env::system(), 1, 1), "a".parse::<TenantId>().unwrap());
+        let threads = ReadThreads::with_bounds(&Env::system(), 1, 1);
+        let tenant = "a".parse::<TenantId>().unwrap();
         let all = join_all((0..50).map(|_| {
-            let (inner, own) = (threads.clone(), tenant.clone());
+            let inner = threads.clone();
+            let own = tenant.clone();
             threads.run(&tenant, || true, async move { drop(inner.turn(&own).await) })
         }));
         assert!(tokio::time::timeout(Duration::from_mins(1), all).await.is_ok());

@@ -46,7 +46,8 @@ impl FileWatch {
         paths: Vec<PathBuf>,
         reload: impl FnMut() -> Result<(), String> + Send + 'static,
     ) -> Self {
-        let (failed, reload) = (metrics.gauge(FAILED).with([name]), Box::new(reload));
+        let failed = metrics.gauge(FAILED).with([name]);
+        let reload = Box::new(reload);
         Self { env: env.clone(), name, paths, reload, failed, seen: Vec::new(), loaded: Vec::new() }
     }
 
@@ -95,8 +96,10 @@ mod tests {
     #[tokio::test]
     async fn a_change_is_loaded_once_after_it_has_settled() {
         let folder = tempfile::tempdir().unwrap();
-        let (path, loads) = (folder.path().join("number"), Arc::new(Mutex::new(Vec::new())));
-        let (file, all) = (path.clone(), Arc::clone(&loads));
+        let path = folder.path().join("number");
+        let loads = Arc::new(Mutex::new(Vec::new()));
+        let file = path.clone();
+        let all = Arc::clone(&loads);
         let reload = move || {
             let text = std::fs::read_to_string(&file).map_err(|error| error.to_string())?;
             all.lock().push(text.parse::<u32>().map_err(|error| error.to_string())?);

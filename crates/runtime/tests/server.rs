@@ -38,7 +38,8 @@ struct TestServer {
 /// Data routes: one echoes, one panics, one waits until it is released, and one returns the request id.
 fn data_routes(started: Arc<Notify>, release: Arc<Notify>) -> Router {
     let slow = move || {
-        let (started, release) = (Arc::clone(&started), Arc::clone(&release));
+        let started = Arc::clone(&started);
+        let release = Arc::clone(&release);
         async move {
             started.notify_one();
             release.notified().await;
@@ -326,7 +327,8 @@ async fn unknown_hosts_are_refused_on_loopback() {
 #[tokio::test]
 async fn idle_connections_give_way() {
     let settings = ServerSettings { http_listen_conn_limit: 2, ..ServerSettings::default() };
-    let (started, release) = (Arc::new(Notify::new()), Arc::new(Notify::new()));
+    let started = Arc::new(Notify::new());
+    let release = Arc::new(Notify::new());
     let server = start(settings, data_routes(Arc::clone(&started), Arc::clone(&release))).await;
     let others = async {
         started.notified().await;
@@ -347,7 +349,8 @@ async fn idle_connections_give_way() {
 async fn bodies_that_nobody_reads_do_not_cost_the_connection() {
     let server = plain_server().await;
     let next = "POST /echo/n/x HTTP/1.1\r\nhost: x\r\nconnection: close\r\ncontent-length: 4\r\n\r\nnext";
-    let (small, large) = (vec![b'x'; 200 << 10], vec![b'x'; 300 << 10]);
+    let small = vec![b'x'; 200 << 10];
+    let large = vec![b'x'; 300 << 10];
     for (target, headers, body, is_kept) in [
         ("/deaf", "", &small, true),
         ("/nowhere", "", &small, true),
@@ -380,7 +383,8 @@ async fn bodies_that_nobody_reads_do_not_cost_the_connection() {
 
 #[tokio::test]
 async fn stopping_refuses_drains_and_closes() {
-    let (started, release) = (Arc::new(Notify::new()), Arc::new(Notify::new()));
+    let started = Arc::new(Notify::new());
+    let release = Arc::new(Notify::new());
     let server =
         start(ServerSettings::default(), data_routes(Arc::clone(&started), Arc::clone(&release))).await;
     let address = server.address;
@@ -423,7 +427,8 @@ async fn tls_with_certificates_on_both_sides() {
     let request = "GET /ready HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n";
     for http_tls_optional in [false, true] {
         let server = start(ServerSettings { http_tls_optional, ..settings.clone() }, Router::new()).await;
-        let (mut plain, mut answer) = (TcpStream::connect(server.address).await.unwrap(), Vec::new());
+        let mut plain = TcpStream::connect(server.address).await.unwrap();
+        let mut answer = Vec::new();
         drop(plain.write_all(request.as_bytes()).await);
         drop(plain.read_to_end(&mut answer).await);
         assert_eq!(answer.ends_with(b"ready\n"), http_tls_optional);

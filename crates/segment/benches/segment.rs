@@ -123,7 +123,8 @@ fn read_labels(text: &str) -> Labels {
 }
 
 fn read_time(bytes: &[u8]) -> i64 {
-    let (mut at, mut time) = (0, 0);
+    let mut at = 0;
+    let mut time = 0;
     while at < bytes.len() {
         let number = varint(bytes, &mut at) >> 3;
         let value = varint(bytes, &mut at) as i64;
@@ -147,7 +148,8 @@ fn fields(body: &[u8], range: Range<usize>) -> impl Iterator<Item = (u64, Range<
 }
 
 fn varint(bytes: &[u8], at: &mut usize) -> u64 {
-    let (mut value, mut shift) = (0, 0);
+    let mut value = 0;
+    let mut shift = 0;
     loop {
         let byte = bytes[*at];
         *at += 1;
@@ -176,7 +178,8 @@ fn fill(pushes: &[Push], raw: usize, rounds: usize) -> Vec<Arc<FrozenArena>> {
 
 fn fill_once(pushes: &[Push], parts: &[(StreamId, Vec<Row<'_>>)]) -> (Vec<Arc<FrozenArena>>, usize) {
     let arena = Arena::new(ArenaLimits { row_bytes: 4 * FLUSH_BYTES, stream_bytes: FLUSH_BYTES });
-    let (mut flushes, mut memory) = (Vec::new(), 0);
+    let mut flushes = Vec::new();
+    let mut memory = 0;
     let mut parts = parts.iter();
     for (number, push) in pushes.iter().enumerate() {
         let mut first_index = 0;
@@ -281,7 +284,8 @@ fn collect(flushes: &[Arc<FrozenArena>]) -> SegmentBuilder {
 /// Adds up sizes by section and prints them after the last of `count` segments.
 fn sizes_of(count: usize) -> impl FnMut(BuiltSegment) -> Bytes {
     let mut sizes: BTreeMap<String, u64> = BTreeMap::new();
-    let (mut seen, mut total) = (0, 0);
+    let mut seen = 0;
+    let mut total = 0;
     move |built| {
         let object = Bytes::from(built.bytes);
         let segment = Segment::open(&object, object.len() as u64).unwrap();
@@ -394,7 +398,8 @@ fn arena_of_many_streams(count: u32) {
     let watch = Watch::start();
     for (number, labels) in labels.iter().enumerate() {
         let rows = [short_row(number as u32)];
-        let (id, stamp) = (StreamId::of(labels), PushStamp(number as u128));
+        let id = StreamId::of(labels);
+        let stamp = PushStamp(number as u128);
         arena.apply(&PushPart { labels, id, stamp, first_index: 0, rows: &rows });
     }
     let micros = watch.seconds() * 1e6 / f64::from(count);

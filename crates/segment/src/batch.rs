@@ -111,9 +111,11 @@ impl Batch {
         if self.line_starts.is_empty() {
             self.line_starts.push(0);
         }
-        let (start, ends) = (from.line_starts[rows.start], &from.line_starts[1..][rows.clone()]);
+        let start = from.line_starts[rows.start];
+        let ends = &from.line_starts[1..][rows.clone()];
         copy_values(&from.lines, start, ends, &mut self.lines, &mut self.line_starts);
-        let (start, ends) = (from.extras_start(rows.start), &from.extra_ends[rows.clone()]);
+        let start = from.extras_start(rows.start);
+        let ends = &from.extra_ends[rows.clone()];
         copy_values(&from.extras, start, ends, &mut self.extras, &mut self.extra_ends);
         for row in rows {
             self.raw_bytes += from.line(row).len() + metadata_bytes(from.extras(row));

@@ -75,7 +75,9 @@ fn read_as_page(page: &Bytes, rows: usize) -> Result<(), ReadError> {
 
 /// Small columns are wholly in the head, so random input reaches all codecs without passing zstd.
 pub(crate) fn read_as_head(head: &Bytes, rows: usize) -> Result<(), ReadError> {
-    let (narrow, wide, decoder) = (Some(head.clone()), Some(head.clone()), &mut Decoder::new());
+    let narrow = Some(head.clone());
+    let wide = Some(head.clone());
+    let decoder = &mut Decoder::new();
     let pages = Pages::new(head.to_vec(), narrow, wide, Section::Lines);
     let column = StoredColumn::open(&pages, rows)?;
     drop(search::rows_with(&column, &Substring::any_case(b"a1"), &[], head.len(), &pages, decoder));
@@ -108,10 +110,12 @@ pub(crate) fn check_lines(lines: &Texts, needles: &[&[u8]]) -> Result<(StoredCol
         (0..lines.len() as i64).map(|row| 1_790_812_800_000_000_000 + row * 1_234_567_891).collect();
     let values: Vec<Value<'_>> =
         lines.iter().zip(&times).map(|(text, time)| Value { text, time: *time }).collect();
-    let (mut encoder, decoder) = (Encoder::new(1), &mut Decoder::new());
+    let mut encoder = Encoder::new(1);
+    let decoder = &mut Decoder::new();
     let mut parts = PageBuffers::new(&mut encoder);
     put_lines(&values, &mut parts, &mut |_| {});
-    let (narrow, wide) = (Some(parts.narrow.into()), Some(parts.wide.into()));
+    let narrow = Some(parts.narrow.into());
+    let wide = Some(parts.wide.into());
     let pages = Pages::new(parts.head, narrow, wide, Section::Lines);
     let column = StoredColumn::open(&pages, lines.len())?;
     assert!(*column.values(Picks { indexes: None, times: &times }, &pages, decoder)?.entries == *lines);

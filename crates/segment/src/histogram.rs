@@ -406,7 +406,8 @@ mod tests {
     #[test]
     fn streams_with_too_many_levels_get_no_histogram() {
         for levels in [MAX_LEVELS, MAX_LEVELS + 1] {
-            let (mut builder, mut histogram) = (HistogramBuilder::default(), StreamHistogram::default());
+            let mut builder = HistogramBuilder::default();
+            let mut histogram = StreamHistogram::default();
             for row in 0..1000 {
                 let level = (row % levels).to_string();
                 let bytes = RowBytes { line: 1, metadata: 0 };

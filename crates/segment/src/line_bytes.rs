@@ -41,7 +41,8 @@ pub(crate) struct LineBytes {
 impl LineBytes {
     pub(crate) fn new(section: &[u8], chunks: usize) -> Result<Self, Corrupt> {
         let mut cursor = Cursor::new(section, Section::LineBytes);
-        let (mut bytes, mut starts) = (Vec::new(), vec![0]);
+        let mut bytes = Vec::new();
+        let mut starts = vec![0];
         for _ in 0..chunks {
             for _ in 0..cursor.count()? {
                 bytes.push(cursor.u32()?);

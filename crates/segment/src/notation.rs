@@ -54,7 +54,8 @@ const EPOCH_DAYS: u64 = 719_468;
 const BLOCK: u64 = 100_000_000;
 
 pub(crate) const POWERS_OF_TEN: [u64; MAX_DIGITS + 1] = {
-    let (mut powers, mut exponent) = ([1; MAX_DIGITS + 1], 1);
+    let mut powers = [1; MAX_DIGITS + 1];
+    let mut exponent = 1;
     while exponent <= MAX_DIGITS {
         powers[exponent] = 10 * powers[exponent - 1];
         exponent += 1;
@@ -146,7 +147,8 @@ fn take_digits(text: &[u8], max: usize, value: &mut u64) -> usize {
 }
 
 fn parse_decimal(text: &[u8]) -> Option<(Number, usize)> {
-    let (sign, mut digits) = (usize::from(text.first() == Some(&b'-')), 0);
+    let sign = usize::from(text.first() == Some(&b'-'));
+    let mut digits = 0;
     let whole = take_digits(&text[sign..], MAX_DIGITS, &mut digits);
     let scale = match &text[sign + whole..] {
         [b'.', fraction @ ..] => take_digits(fraction, MAX_DIGITS - whole, &mut digits),
@@ -157,7 +159,8 @@ fn parse_decimal(text: &[u8]) -> Option<(Number, usize)> {
 }
 
 fn parse_address(text: &[u8]) -> Option<(Number, usize)> {
-    let (mut digits, mut at) = (0, 0);
+    let mut digits = 0;
+    let mut at = 0;
     for place in 0..4 {
         if place > 0 {
             (text.get(at) == Some(&b'.')).then_some(())?;
@@ -168,7 +171,8 @@ fn parse_address(text: &[u8]) -> Option<(Number, usize)> {
         if len == 0 || octet > 255 || (len > 1 && text[at] == b'0') {
             return None;
         }
-        (digits, at) = (digits << 8 | octet, at + len);
+        digits = digits << 8 | octet;
+        at = at + len;
     }
     Some((Number { digits, format: 0 }, at))
 }
@@ -191,7 +195,9 @@ fn parse_time(text: &[u8]) -> Option<(Number, usize)> {
         _ => return None,
     };
     let end = LAYOUTS[layout].len();
-    let (hour, minute, second) = (at(end - 8, 2)?, at(end - 5, 2)?, at(end - 2, 2)?);
+    let hour = at(end - 8, 2)?;
+    let minute = at(end - 5, 2)?;
+    let second = at(end - 2, 2)?;
     if hour > 23 || minute > 59 || second > 59 || text[end - 6] != b':' || text[end - 3] != b':' {
         return None;
     }
@@ -295,9 +301,11 @@ fn print_decimal(number: Number, out: &mut Vec<u8>) {
 }
 
 fn print_time(number: Number, out: &mut Vec<u8>) {
-    let ((seconds, fraction), layout) = (split_at_point(number), usize::from(number.format >> 8));
+    let (seconds, fraction) = split_at_point(number);
+    let layout = usize::from(number.format >> 8);
     if layout < WITHOUT_DATE {
-        let ((year, month, day), signs) = (date_of(seconds / 86_400), LAYOUTS[layout]);
+        let (year, month, day) = date_of(seconds / 86_400);
+        let signs = LAYOUTS[layout];
         let [y0, y1, y2, y3, m0, m1, d0, d1] =
             to_ascii(eight_digits(year % 10_000 * 10_000 + month * 100 + day));
         if layout == WITH_MONTH_NAME {

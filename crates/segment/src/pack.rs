@@ -16,7 +16,8 @@ pub(crate) const fn packed_len(count: usize, width: u32) -> usize {
 
 /// Appends the packed values. Each must fit into `width` bits; `width` is at most 64.
 pub(crate) fn pack(values: impl IntoIterator<Item = u64>, width: u32, out: &mut Vec<u8>) {
-    let (mut pending, mut bits) = (0_u64, 0);
+    let mut pending = 0_u64;
+    let mut bits = 0;
     for value in values {
         debug_assert!(width_of(value) <= width);
         pending |= value << bits;

@@ -70,7 +70,8 @@ mod tests {
 
     #[test]
     fn copies_count_once_and_partial_overlaps_are_refused() {
-        let (a, b) = (tally(0, 5, 3, 7), tally(6, 9, 2, 8));
+        let a = tally(0, 5, 3, 7);
+        let b = tally(6, 9, 2, 8);
         for (tallies, want) in [
             (vec![], Some(vec![])),
             (vec![a], Some(vec![0])),

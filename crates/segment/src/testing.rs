@@ -174,11 +174,15 @@ pub(crate) fn golden_rows() -> Vec<(Labels, OwnedRow)> {
 
 /// Rows that need every codec of versions 1 and 2. Like [`golden_rows`], they must never change.
 pub(crate) fn codec_rows() -> Vec<(Labels, OwnedRow)> {
-    let (mut rows, mut rng) = (Vec::new(), Rng::new(5));
+    let mut rows = Vec::new();
+    let mut rng = Rng::new(5);
     for index in 0..1200_usize {
-        let (minute, second, word) = (index / 60, index % 60, ["ann", "bo", "cy"][rng.below(3)]);
-        let (id, user, number) =
-            (format!("{:016x}{:016x}", rng.next(), rng.next()), rng.below(300), rng.below(900));
+        let minute = index / 60;
+        let second = index % 60;
+        let word = ["ann", "bo", "cy"][rng.below(3)];
+        let id = format!("{:016x}{:016x}", rng.next(), rng.next());
+        let user = rng.below(300);
+        let number = rng.below(900);
         let uuid = format!("{}-{}-{}-{}-{}", &id[..8], &id[8..12], &id[12..16], &id[16..20], &id[20..]);
         let line = match index % 12 {
             0..8 => format!(
@@ -204,7 +208,8 @@ pub(crate) fn codec_rows() -> Vec<(Labels, OwnedRow)> {
         };
         let mut row = OwnedRow::new((1_790_812_800 + index as i64) * 1_000_000_000, line);
         if index % 4 == 0 {
-            let (seen, signed) = ((row.time / 1000 + number as i64).to_string(), number as i64 - 450);
+            let seen = (row.time / 1000 + number as i64).to_string();
+            let signed = number as i64 - 450;
             let pairs = [
                 ("id", uuid),
                 ("hex", id[..8].to_uppercase()),

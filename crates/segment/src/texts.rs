@@ -171,7 +171,8 @@ impl<'a> Lines<'a> {
             // The copy costs less than a search that ignores case.
             return Lines::new(&self.bytes.to_ascii_lowercase(), self.starts).rows_with(finder, false);
         }
-        let (mut rows, mut row) = (Vec::new(), 0);
+        let mut rows = Vec::new();
+        let mut row = 0;
         while row < self.len()
             && let Some(hit) = finder.find(&self.bytes[self.starts[row] as usize..])
         {

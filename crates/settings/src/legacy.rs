@@ -94,7 +94,8 @@ fn map_fifocache(tree: &mut Tree, cache: &str) {
 fn map_cache_bytes(tree: &mut Tree, cache: &str) {
     let old = format!("{cache}.fifocache.max_size_bytes");
     let Some(node) = tree.take(&old) else { return };
-    let (origin, target) = (node.origin().clone(), format!("{cache}.embedded_cache.max_size_mb"));
+    let origin = node.origin().clone();
+    let target = format!("{cache}.embedded_cache.max_size_mb");
     let size = node.text().unwrap_or_default().parse::<larch_types::ByteSize>();
     let text = match size {
         Ok(size) => {

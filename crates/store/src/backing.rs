@@ -125,7 +125,8 @@ impl Backing {
         versions: VersionLister,
     ) -> Self {
         let by_sse = Some(WritersBySse { make, made: Mutex::default() });
-        let (bucket, versions) = (bucket.to_owned(), Some(versions));
+        let bucket = bucket.to_owned();
+        let versions = Some(versions);
         Self(Arc::new(Clients { kind: Kind::S3, bucket, objects, writer, by_sse, versions }))
     }
 

@@ -75,7 +75,9 @@ impl Directory {
     /// and must never change. The modification time is set to now: a file may have waited for days, and the sweeper
     /// would delete an old object before it is announced.
     pub(crate) async fn link(self: &Arc<Self>, file: &std::path::Path, location: &Path) -> Result<()> {
-        let (this, file, location) = (Arc::clone(self), file.to_owned(), location.clone());
+        let this = Arc::clone(self);
+        let file = file.to_owned();
+        let location = location.clone();
         blocking(move || this.link_now(&file, &location)).await
     }
 
@@ -285,7 +287,8 @@ impl ObjectStore for SharedDirectory {
             let operation = "put that does not overwrite".to_owned();
             return Err(Error::NotImplemented { operation, implementer: STORE.to_owned() });
         }
-        let (this, location) = (Arc::clone(&self.0), location.clone());
+        let this = Arc::clone(&self.0);
+        let location = location.clone();
         blocking(move || this.put_now(&location, &payload)).await?;
         Ok(PutResult { e_tag: None, version: None, extensions: Extensions::default() })
     }
@@ -305,7 +308,8 @@ impl ObjectStore for SharedDirectory {
     fn delete_stream(&self, locations: BoxStream<'static, Result<Path>>) -> BoxStream<'static, Result<Path>> {
         let directory = Arc::clone(&self.0);
         let delete = move |location: Path| {
-            let (directory, path) = (Arc::clone(&directory), location.clone());
+            let directory = Arc::clone(&directory);
+            let path = location.clone();
             async move {
                 let deleted = tokio::task::spawn_blocking(move || directory.delete_now(&path)).await?;
                 deleted.map_err(|error| delete_error(error, &location))?;

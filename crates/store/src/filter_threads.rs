@@ -47,7 +47,8 @@ impl FilterThreads {
         work: impl FnOnce(&Arc<QueryBudget>) -> T + Send + 'static,
     ) -> Result<T, FilterPanic> {
         let stop = StopOnDrop::default();
-        let (memory, flag) = (Arc::clone(&self.memory), stop.flag());
+        let memory = Arc::clone(&self.memory);
+        let flag = stop.flag();
         let with_budget =
             move || work(&QueryBudget::of_pool(ByteSize::bytes(MEMORY.as_u64() / 2), &memory, flag));
         self.threads.compute(tenant, with_budget).await.map_err(|_| FilterPanic)

@@ -107,7 +107,9 @@ impl Key {
     /// A segment or fact by its name below the tenant, such as `seg/20260701/<ulid>.seg`. `None` for other names.
     pub fn of_object(tenant: &TenantId, name: &str) -> Option<Self> {
         let mut parts = name.splitn(3, '/');
-        let (kind, folder, rest) = (parts.next()?, parts.next()?, parts.next()?);
+        let kind = parts.next()?;
+        let folder = parts.next()?;
+        let rest = parts.next()?;
         let partition: Partition = folder.parse().ok()?;
         match kind {
             "seg" => Some(Self::segment(tenant, partition, parse_segment_name(rest)?)),

@@ -71,7 +71,9 @@ pub async fn list_tenant(store: &Store, tenant: &TenantId) -> Result<TenantListi
     let mut found = TenantListing::default();
     for ListedObject { name, info } in list(store, &Folder::tenant(tenant)).await? {
         let mut parts = name.splitn(3, '/');
-        let (kind, folder, rest) = (parts.next(), parts.next(), parts.next());
+        let kind = parts.next();
+        let folder = parts.next();
+        let rest = parts.next();
         match (kind, folder, rest) {
             (Some("pins"), Some(pin), None) => found.pins.push((pin.to_owned(), info)),
             (Some("usage"), Some(probe), None) if probe.starts_with(CLOCK_PROBE) => {

@@ -127,7 +127,8 @@ impl NodeRegistry {
             if is_fresh() {
                 return Ok(());
             }
-            let (mut roster, mut stops) = (self.view().roster.clone(), BTreeSet::new());
+            let mut roster = self.view().roster.clone();
+            let mut stops = BTreeSet::new();
             for record in self.list().await? {
                 if let NodeRecord::Stopped { node, at } = record {
                     stops.insert((node, at));

@@ -254,7 +254,8 @@ mod tests {
     fn the_result_of_a_query_is_paid_for_and_held_once() {
         let text = "{{$a := query `q`}}".repeat(100);
         let template = Template::parse_alert("__alert_A", &text, regex).unwrap();
-        let (work, copies) = (AlertWork::default(), Cell::new(0));
+        let work = AlertWork::default();
+        let copies = Cell::new(0);
         let query = |_: &str| {
             copies.set(copies.get() + 1);
             Ok(vec![sample("a", 1.0); 500])

@@ -32,7 +32,8 @@ pub fn difference(case: &Value, status: u16, body: &Value) -> Option<String> {
     if !body.is_object() {
         return Some(format!("not an object: {}", shown(body)));
     }
-    let (data, wanted_data) = (&body["data"], &wanted["data"]);
+    let data = &body["data"];
+    let wanted_data = &wanted["data"];
     if wanted_data.get("resultType").is_some() {
         return data_difference(case, data, wanted_data);
     }
@@ -53,7 +54,8 @@ pub fn difference(case: &Value, status: u16, body: &Value) -> Option<String> {
 /// Compares two error texts, except for the tokens that a syntax error expected and the labels of a failed
 /// series.
 pub fn error_difference(found: &str, wanted: &str) -> Option<String> {
-    let (found, wanted) = (found.trim(), wanted.trim());
+    let found = found.trim();
+    let wanted = wanted.trim();
     let is_same = stable_prefix(found) == stable_prefix(wanted);
     (!is_same).then(|| format!("{}, wanted {}", excerpt(found.to_owned()), excerpt(wanted.to_owned())))
 }
@@ -66,7 +68,8 @@ pub fn data_difference(case: &Value, found: &Value, wanted: &Value) -> Option<St
         }
     }
     let kind = wanted["resultType"].as_str().unwrap_or_default();
-    let (results, wanted_results) = (&found["result"], &wanted["result"]);
+    let results = &found["result"];
+    let wanted_results = &wanted["result"];
     if kind == "scalar" {
         let is_same = same_number(&results[1], &wanted_results[1]);
         return (!is_same).then(|| format!("{}, wanted {}", shown(results), shown(wanted_results)));
@@ -75,8 +78,10 @@ pub fn data_difference(case: &Value, found: &Value, wanted: &Value) -> Option<St
     let (Some(results), Some(wanted_results)) = (results.as_array(), wanted_results.as_array()) else {
         return Some(format!("not a list: {}", shown(results)));
     };
-    let (names, wanted_names) = (names(results, label), names(wanted_results, label));
-    let (by_name, wanted_by_name) = (by_name(&names, results), by_name(&wanted_names, wanted_results));
+    let wanted_names = names(wanted_results, label);
+    let names = names(results, label);
+    let wanted_by_name = by_name(&wanted_names, wanted_results);
+    let by_name = by_name(&names, results);
     if by_name.len() != results.len() {
         return Some("duplicate series".to_owned());
     }
@@ -108,11 +113,13 @@ fn series_difference(case: &Value, kind: &str, found: &Value, wanted: &Value) ->
         return None;
     }
     if kind == "vector" {
-        let (found, wanted) = (&found["value"], &wanted["value"]);
+        let found = &found["value"];
+        let wanted = &wanted["value"];
         return (!same_point(found, wanted)).then(|| format!("{found}, wanted {wanted}"));
     }
     let list = |value: &Value| value["values"].as_array().cloned().unwrap_or_default();
-    let (mut found, mut wanted) = (list(found), list(wanted));
+    let mut found = list(found);
+    let mut wanted = list(wanted);
     // The query merges several streams, so rows with equal times have no defined order.
     if feature(case) == "ties" && query(case).contains("keep") {
         found.sort_by_key(ToString::to_string);
@@ -184,14 +191,17 @@ fn set_difference(found: &Value, wanted: &Value) -> Option<String> {
     if !(found.is_array() || found.is_null()) {
         return Some(format!("not a list: {}", shown(found)));
     }
-    let (found, wanted) = (items(found), items(wanted));
+    let found = items(found);
+    let wanted = items(wanted);
     let only = |here: &[String], there: &[String]| -> Vec<String> {
         here.iter().filter(|item| !there.contains(item)).cloned().collect()
     };
-    let (extra, missing) = (only(&found, &wanted), only(&wanted, &found));
+    let extra = only(&found, &wanted);
+    let missing = only(&wanted, &found);
     (found != wanted).then(|| {
         let counts = format!("{} of {}", found.len(), wanted.len());
-        let (extra, missing) = (excerpt(extra.join(" ")), excerpt(missing.join(" ")));
+        let extra = excerpt(extra.join(" "));
+        let missing = excerpt(missing.join(" "));
         format!("{counts}, unexpected [{extra}], missing [{missing}]")
     })
 }

@@ -123,8 +123,10 @@ impl FromStr for Day {
             return Err(invalid());
         }
         let year = text[..4].parse().map_err(|_| invalid())?;
-        let (month, day) = (text[4..6].parse(), text[6..].parse());
-        let (month, day) = (month.map_err(|_| invalid())?, day.map_err(|_| invalid())?);
+        let month = text[4..6].parse();
+        let day = text[6..].parse();
+        let month = month.map_err(|_| invalid())?;
+        let day = day.map_err(|_| invalid())?;
         let date = jiff::civil::Date::new(year, month, day).map_err(|_| invalid())?;
         let hours = date.duration_since(jiff::civil::Date::ZERO).as_hours();
         i32::try_from(hours / 24 - DAYS_FROM_YEAR_ZERO).map(Self).map_err(|_| invalid())

@@ -94,7 +94,8 @@ pub fn usage_examples() -> Vec<Vec<u8>> {
 }
 
 fn decode_text(mut text: impl BufRead, only: Option<&str>) -> Result<Content, Damage> {
-    let (mut line, mut total) = (Vec::new(), 0);
+    let mut line = Vec::new();
+    let mut total = 0;
     let mut read_line = |line: &mut Vec<u8>| {
         line.clear();
         let length = text.by_ref().take(MAX_LINE_BYTES).read_until(b'\n', line)? as u64;

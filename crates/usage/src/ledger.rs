@@ -82,7 +82,8 @@ impl Ledger {
             if part.saved_revision < part.revision {
                 let name =
                     if part.is_closed { ObjectName::Closed(part.id) } else { ObjectName::Open(part.id) };
-                let (key, bytes) = (name.key(part.day), encode(&part.usage, part.revision)?.into());
+                let key = name.key(part.day);
+                let bytes = encode(&part.usage, part.revision)?.into();
                 unsaved.push(Unsaved { part: part.id, revision: part.revision, key, bytes });
             }
         }

@@ -24,7 +24,8 @@ pub async fn copy_usage(
     (from, to): (&Store, &Store),
     totals: &mut CopyTotals,
 ) -> Result<Vec<Finding>, ObjectError> {
-    let (present, mut findings) = (list_days(to).await?, Vec::new());
+    let present = list_days(to).await?;
+    let mut findings = Vec::new();
     for (day, objects) in list_days(from).await? {
         for (name, info) in current(&objects) {
             let (Fetched { key, bytes }, revision) = match verify(env, from, name.key(day), info).await? {
@@ -55,7 +56,8 @@ async fn verify(
     key: Key,
     info: ObjectInfo,
 ) -> Result<Result<(Fetched, u64), Finding>, ObjectError> {
-    let (name, object) = (key.to_string(), fetch(store, key, info).await?);
+    let name = key.to_string();
+    let object = fetch(store, key, info).await?;
     let decoded = env.compute(move || object.decode(None).map(|content| (object, content.revision))).await;
     let invalid = |problem: String| ObjectError::Document { key: name.clone(), problem };
     match decoded.map_err(|error| invalid(error.to_string()))? {

@@ -46,7 +46,8 @@ impl Module for Usage {
     }
 
     fn start<'a>(&'a self, scope: &'a Scope) -> BoxFuture<'a, Result<(), StartError>> {
-        let (recorder, stop) = (self.recorder.clone(), scope.clone());
+        let recorder = self.recorder.clone();
+        let stop = scope.clone();
         scope.spawn("store usage", async move {
             stop.until_cancelled(Box::pin(recorder.write_forever())).await;
         });

@@ -16,7 +16,9 @@
 //! use larch_wal::{LogMetrics, LogSettings, OsDir, Recovery};
 //!
 //! # tokio::runtime::Builder::new_current_thread().enable_time().build()?.block_on(async {
-//! let (folder, env, scope) = (tempfile::tempdir()?, Env::system(), Scope::default());
+//! let folder = tempfile::tempdir()?;
+//! let env = Env::system();
+//! let scope = Scope::default();
 //! let dir = Arc::new(OsDir::open(folder.path())?);
 //! let metrics = LogMetrics::new(&Default::default(), &env);
 //! // The folder's disk may be nearly full.

@@ -116,7 +116,8 @@ impl Recovery {
     pub fn start<T: Send + 'static>(self, scope: &Scope) -> (Log<T>, Outcomes<T>) {
         let previous = self.files.last().map(|last| PreviousFile { first: last.first, end: self.end });
         let old = self.files.iter().map(OldFile::as_log_file).collect();
-        let (settings, metrics) = (self.settings.clone(), self.metrics.clone());
+        let settings = self.settings.clone();
+        let metrics = self.metrics.clone();
         metrics.show_sync_mode(settings.sync);
         let writer = Writer::new(self.dir, self.lock, self.settings, self.env, self.metrics);
         let writer = writer.resume(self.next, previous, old, self.active);
@@ -134,7 +135,8 @@ fn find_files(dir: &dyn Dir) -> Result<Vec<OldFile>, OpenError> {
         let mut bytes = [0; FILE_HEADER_BYTES];
         let read = file.read_at(0, &mut bytes).map_err(failed)?;
         let size = file.size().map_err(failed)?;
-        let (mut has_header, mut gap) = (false, false);
+        let mut has_header = false;
+        let mut gap = false;
         match FileHeader::parse(&bytes[..read]) {
             HeaderParse::UnknownVersion(version) => {
                 return Err(OpenError::Version { file: name.to_string(), version, newest: VERSION });

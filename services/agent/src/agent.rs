@@ -74,8 +74,9 @@ impl Agent {
     ) -> Result<Self, String> {
         let (requests, received) = mpsc::channel(QUEUED_REQUESTS);
         let (ended, has_ended) = watch::channel(false);
-        let (control, sources, core) =
-            (Arc::clone(&outside.control), shared.scope.child(), shared.scope.child());
+        let control = Arc::clone(&outside.control);
+        let sources = shared.scope.child();
+        let core = shared.scope.child();
         let metrics = Metrics::new(&shared.registry);
         let mut agent = Self { control, jobs: Vec::new(), metrics, sources, core, has_ended, requests };
         let mut started = agent.start_core(settings, shared, &outside, received, ended).await;
@@ -123,8 +124,8 @@ impl Agent {
         let metrics = self.metrics.clone();
         let outboxes: Vec<_> = settings.clients.iter().map(Outbox::new).collect();
         for (outbox, transport) in outboxes.iter().zip(&outside.transports) {
-            let (transport, max_streams) =
-                (Arc::clone(transport), settings.limits_config.max_streams as usize);
+            let transport = Arc::clone(transport);
+            let max_streams = settings.limits_config.max_streams as usize;
             let sender =
                 Sender::new(outbox, transport, env, &metrics.clients, &self.control.wake, max_streams);
             let scope = self.core.clone();
@@ -146,8 +147,9 @@ impl Agent {
             positions: outside.keeps_positions.then(|| settings.positions.clone()),
             inspector: outside.inspector.clone(),
         };
-        let (directory, name, scope) =
-            (outside.ledger.clone(), settings.ledger_directory(), self.core.clone());
+        let directory = outside.ledger.clone();
+        let name = settings.ledger_directory();
+        let scope = self.core.clone();
         let saved = outside.saved.clone();
         let open = move || {
             let opened = directory.map(|directory| Ledger::open(directory, &setup.env, &scope)).transpose();
@@ -162,7 +164,8 @@ impl Agent {
             Ok::<_, String>((ledger, Box::new(Collector::new(setup, book, saved)?)))
         };
         let (ledger, collector) = env.compute(open).await.map_err(|error| error.to_string())??;
-        let (scope, control) = (self.core.clone(), Arc::clone(&self.control));
+        let scope = self.core.clone();
+        let control = Arc::clone(&self.control);
         self.core.spawn("collector", async move {
             match collect::run(collector, ledger, requests, control).await {
                 Ok(()) => drop(ended.send_replace(true)),

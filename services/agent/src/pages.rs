@@ -94,7 +94,8 @@ async fn targets(State(pages): State<Pages>, RawQuery(query): RawQuery) -> Respo
     page("Targets", &states, &["Type", "Target", "Ready", "Labels", "Details"], |state| {
         let details =
             state.details.iter().map(|(name, value)| format!("{name}: {value}")).chain(state.error.clone());
-        let (kind, is_ready) = (format!("{:?}", state.kind), state.is_ready.to_string());
+        let kind = format!("{:?}", state.kind);
+        let is_ready = state.is_ready.to_string();
         vec![kind, state.name.clone(), is_ready, final_labels(state), details.collect::<Vec<_>>().join("\n")]
     })
 }
@@ -147,7 +148,8 @@ fn page(
     for job in states.chunk_by(|a, b| a.job == b.job) {
         let active =
             job.iter().filter(|state| !matches!(state.kind, TargetKind::Dropped | TargetKind::Pattern));
-        let (ready, total) = (job.iter().filter(|state| state.is_ready).count(), active.count());
+        let ready = job.iter().filter(|state| state.is_ready).count();
+        let total = active.count();
         let summary = if total > 0 { format!(" ({ready}/{total} ready)") } else { String::new() };
         html += &format!("<h2>{}{summary}</h2><table><tr><th>{}", escape(&job[0].job), columns.join("<th>"));
         for state in job {

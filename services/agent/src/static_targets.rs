@@ -95,14 +95,20 @@ pub(crate) async fn start(groups: &[TargetGroup], files: &[TargetFiles], job: &J
     let patterns = files.iter().flat_map(|entry| &entry.files).filter_map(|text| Pattern::new(text).ok());
     let patterns: Arc<[Pattern]> = patterns.collect();
     let refresh = files.iter().map(|entry| entry.refresh_interval.to_std().min(MAX_REFRESH)).min();
-    let (job, scope, disk) = (job.clone(), job.scope.clone(), Arc::clone(disk));
+    let job = job.clone();
+    let scope = job.scope.clone();
+    let disk = Arc::clone(disk);
     let (published, has_published) = tokio::sync::oneshot::channel::<()>();
     let follow = async move {
         let mut discovery = job.discovery("static");
         let row = refresh.map(|_| job.target(TargetKind::Discovery, "file_sd_configs"));
-        let (mut published, mut known, mut last_error) = (Some(published), Known::new(), None);
+        let mut published = Some(published);
+        let mut known = Known::new();
+        let mut last_error = None;
         loop {
-            let (patterns, disk, earlier) = (Arc::clone(&patterns), Arc::clone(&disk), known.clone());
+            let patterns = Arc::clone(&patterns);
+            let disk = Arc::clone(&disk);
+            let earlier = known.clone();
             let Ok((new, error)) = job.env.compute(move || read_all(&patterns, &*disk, earlier)).await else {
                 return;
             };
@@ -114,7 +120,9 @@ pub(crate) async fn start(groups: &[TargetGroup], files: &[TargetFiles], job: &J
                 let targets = fixed.iter().chain(new.values().flatten()).cloned().collect();
                 discovery.publish(Discovered { targets, held: Vec::new() }).await.unwrap_or_default();
             }
-            (published, known, last_error) = (None, new, error);
+            published = None;
+            known = new;
+            last_error = error;
             match refresh {
                 Some(refresh) => job.env.sleep(refresh).await,
                 // The rows of the targets live as long as the discovery.
@@ -131,7 +139,9 @@ pub(crate) async fn start(groups: &[TargetGroup], files: &[TargetFiles], job: &J
 
 /// Also returns the last error.
 fn read_all(patterns: &[Pattern], disk: &dyn Disk, mut earlier: Known) -> (Known, Option<String>) {
-    let (mut listings, mut known, mut error) = (Listings::new(disk), Known::new(), None);
+    let mut listings = Listings::new(disk);
+    let mut known = Known::new();
+    let mut error = None;
     for path in patterns.iter().flat_map(|pattern| pattern.find(&mut listings)) {
         let targets = read_file(&path).unwrap_or_else(|problem| {
             error = Some(problem);

@@ -72,7 +72,8 @@ async fn create(bucket: &Bucket, report: &mut Report) -> bool {
 
 fn record<T>(report: &mut Report, step: &str, action: &str, result: Result<T, RequestError>) {
     let Err(error) = result else { return report.ok(step) };
-    let (finding, cure) = (format!("{step}: {}", error.text), error.cure(action));
+    let finding = format!("{step}: {}", error.text);
+    let cure = error.cure(action);
     if error.status == Some(501) {
         report.warn(&finding, &cure);
     } else {

@@ -53,8 +53,8 @@ impl Module for CompactorModule {
             let job = DayIndexJob::new(self.compact.clone());
             spawn_job(scope, env, self.sweep_interval, LaneJob { job, scope: scope.clone() });
             if self.verify.bytes_per_second > 0 {
-                let (verifier, inner) =
-                    (Verifier::new(self.compact.clone(), self.verify.clone()), scope.clone());
+                let verifier = Verifier::new(self.compact.clone(), self.verify.clone());
+                let inner = scope.clone();
                 scope.spawn("verify", async move {
                     inner.until_cancelled(Box::pin(verifier.run())).await;
                 });

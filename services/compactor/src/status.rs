@@ -151,7 +151,8 @@ mod tests {
     fn the_page_shows_work_and_failures() {
         let status = Status::default();
         assert_eq!(status.text(), "no round is running\n");
-        let (time, tenants) = (Timestamp::from_secs, ["a", "b"].map(|id| id.parse::<TenantId>().unwrap()));
+        let time = Timestamp::from_secs;
+        let tenants = ["a", "b"].map(|id| id.parse::<TenantId>().unwrap());
         status.start_round(NodeId::from_u128(1), time(0), tenants.to_vec());
         status.finish_tenant(&tenants[0]);
         let day = Partition::Day(time(0).day());

@@ -151,7 +151,8 @@ impl Verifier {
             Err(ObjectError::Store(error) | ObjectError::Catalog(CatalogError::Store(error)))
                 if error.failure() == Failure::Local =>
             {
-                let (object, problem) = (error.key().to_owned(), Problem::Corrupt(error.to_string()));
+                let object = error.key().to_owned();
+                let problem = Problem::Corrupt(error.to_string());
                 let findings = vec![Finding { object, problem }];
                 TaskResult { findings, subtasks: Vec::new(), cost: MIN_REQUEST_BYTES }
             }

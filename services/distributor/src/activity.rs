@@ -103,7 +103,9 @@ impl TenantActivity {
     fn advance(&mut self, now: Monotonic) {
         let age = now.since(self.window_start);
         if age >= 2 * WINDOW {
-            (self.previous, self.current, self.window_start) = (Volume::default(), Volume::default(), now);
+            self.previous = Volume::default();
+            self.current = Volume::default();
+            self.window_start = now;
         } else if age >= WINDOW {
             self.previous = std::mem::take(&mut self.current);
             self.window_start = self.window_start.plus(WINDOW);

@@ -382,7 +382,8 @@ impl Distributor {
                     .inspect_err(|error| discard(Reason::RateLimited, error))?;
                 self.spread(task, &mut streams, &accepted_streams);
             }
-            let (stamp, levels) = (self.stamps.next(&self.env), levels.into_names());
+            let stamp = self.stamps.next(&self.env);
+            let levels = levels.into_names();
             let request = AppendRequest { stamp, levels, streams, is_import };
             let streams = accepted_streams.iter().map(|stream| &stream.usage).collect();
             let unanswered = Unanswered { usage: &task.usage, streams };
@@ -440,7 +441,9 @@ impl Distributor {
             let part = PushedPart { stream: id, bytes: accepted.volume.bytes(), rows: stream.entries.len() };
             stream.write_shards = self.stream_rates.shards(&task.tenant, settings, part, now);
             if settings.logging_enabled && stream.write_shards > 1 {
-                let (tenant, labels, shards) = (&task.tenant, &stream.labels, stream.write_shards);
+                let tenant = &task.tenant;
+                let labels = &stream.labels;
+                let shards = stream.write_shards;
                 info!(%tenant, stream = labels, shards, "stream is split into write shards");
             }
         }
@@ -485,7 +488,8 @@ fn demands(limits: &LimitsSettings, accepted: &[AcceptedVolume], may_overdraw: b
             own.is_some_and(|own| own.ingestion_rate_mb > 0.0)
         };
         let policy = accepted.policy.as_deref().filter(has_own_rate);
-        let (lines, bytes) = (accepted.volume.rows, accepted.rate_bytes());
+        let lines = accepted.volume.rows;
+        let bytes = accepted.rate_bytes();
         match demands.iter_mut().find(|demand| demand.policy.as_deref() == policy) {
             Some(demand) => {
                 demand.lines += lines;

@@ -94,7 +94,8 @@ mod tests {
         let at = |seconds| Monotonic::from_start(Duration::from_secs(seconds));
         let metrics = Registry::default();
         let log = FailureLog::new(&WriteFailureSettings::default(), &metrics);
-        let (one, other): (TenantId, TenantId) = ("t".parse().unwrap(), "u".parse().unwrap());
+        let one: TenantId = "t".parse().unwrap();
+        let other: TenantId = "u".parse().unwrap();
         let long = "ä".repeat(600);
         for (seconds, tenant, text) in
             [(0, &one, long.as_str()), (0, &one, "short"), (0, &other, "short"), (1, &one, "short")]

@@ -91,8 +91,10 @@ impl UnaryService<Bytes> for Call {
 
     fn call(&mut self, request: tonic::Request<Bytes>) -> Self::Future {
         let distributor = Arc::clone(&self.distributor);
-        let (headers, request_id) = (std::mem::take(&mut self.headers), self.request_id.take());
-        let (access, peer) = (self.access.clone(), self.peer);
+        let headers = std::mem::take(&mut self.headers);
+        let request_id = self.request_id.take();
+        let access = self.access.clone();
+        let peer = self.peer;
         Box::pin(async move {
             let outcome =
                 distributor.push_message(access, &headers, request_id, peer, request.into_inner()).await;
@@ -111,7 +113,8 @@ pub(crate) struct OwnPushes(pub(crate) Arc<Distributor>);
 #[async_trait]
 impl Pushes for OwnPushes {
     async fn push(&self, context: TenantContext, request: PushRequest) -> Result<(), CallError> {
-        let (access, mut headers) = (self.0.tenancy.member_access(context.tenant), HeaderMap::new());
+        let access = self.0.tenancy.member_access(context.tenant);
+        let mut headers = HeaderMap::new();
         headers.insert(USER_AGENT, HeaderValue::from_static("larch"));
         let request_id = Some(context.call.request);
         let outcome = Box::pin(self.0.push_message(access, &headers, request_id, None, request.body)).await;

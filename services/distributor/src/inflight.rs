@@ -128,7 +128,8 @@ impl HeldBytes {
         if self.is_abandoned() {
             return Err(InflightLimitReached);
         }
-        let (bytes, held) = (bytes as u64, self.bytes.load(Ordering::Relaxed));
+        let bytes = bytes as u64;
+        let held = self.bytes.load(Ordering::Relaxed);
         if self.tenant.is_some() && held + bytes > most_for_one_push(self.inflight.bound) {
             return Err(InflightLimitReached);
         }
@@ -239,7 +240,8 @@ mod tests {
     #[test]
     fn zero_stands_for_the_default() {
         let inflight = Inflight::new(0, 0, &Registry::default());
-        let (one, other) = (inflight.hold().unwrap(), inflight.hold().unwrap());
+        let one = inflight.hold().unwrap();
+        let other = inflight.hold().unwrap();
         assert_eq!(one.grow(1), Ok(()));
         assert_eq!(other.grow(1 << 30), Err(InflightLimitReached));
         assert_eq!(other.grow((1 << 30) - 1), Ok(()));

@@ -123,7 +123,8 @@ mod tests {
 
     #[test]
     fn memory_is_bounded() {
-        let (cache, limits) = (LabelCache::default(), discovering("a"));
+        let cache = LabelCache::default();
+        let limits = discovering("a");
         let tenant: TenantId = "one".parse().unwrap();
         let push = |number: usize, length: usize| {
             let text = format!("{{a=`{number}`, b=`{}`}}", "x".repeat(length));

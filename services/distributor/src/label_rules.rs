@@ -226,7 +226,8 @@ mod tests {
             values_window: Span::from_secs(60),
             ..LabelRules::default()
         };
-        let (tenant, other): (TenantId, TenantId) = ("t".parse().unwrap(), "u".parse().unwrap());
+        let tenant: TenantId = "t".parse().unwrap();
+        let other: TenantId = "u".parse().unwrap();
         let values = values();
         let deny = |tenant: &TenantId, seconds, labels: &[(&str, &str)]| {
             let now = Monotonic::from_start(Duration::from_secs(seconds));

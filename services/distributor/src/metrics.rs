@@ -182,7 +182,8 @@ impl Metrics {
     /// Counts received rows before anything is rejected.
     pub(crate) fn received(&self, account: Account<'_>, volume: Volume) {
         let Account { tenant, protocol, retention_hours, policy, internal } = account;
-        let (tenant, format) = (tenant.as_str(), protocol.label());
+        let tenant = tenant.as_str();
+        let format = protocol.label();
         let internal = if internal { "true" } else { "false" };
         let labels = [tenant, retention_hours, internal, policy, format];
         self.bytes.with(labels).add(volume.bytes());

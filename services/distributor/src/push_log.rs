@@ -33,10 +33,12 @@ pub(crate) fn needs_address(operational: &OperationalSettings) -> bool {
 /// Logs a checked push and its accepted streams. The first message also counts rejected rows.
 pub(crate) fn log_push(task: &PushTask, checked: &CheckedPush) {
     let PushTask { tenant, operational, labels_hash, .. } = task;
-    let (agent, address) = (task.head.user_agent.as_str(), task.address.as_str());
+    let agent = task.head.user_agent.as_str();
+    let address = task.address.as_str();
     if operational.log_push_request {
         let Volume { rows, line_bytes, metadata_bytes } = checked.received;
-        let (streams, bytes) = (checked.streams.len(), line_bytes + metadata_bytes);
+        let streams = checked.streams.len();
+        let bytes = line_bytes + metadata_bytes;
         info!(
             %tenant, streams, rows, line_bytes, metadata_bytes, bytes, agent, address, labels_hash,
             "push request parsed"

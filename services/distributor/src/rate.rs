@@ -171,7 +171,8 @@ fn bucket(
     let bucket = buckets.entry(key).or_insert_with(new);
     if (bucket.rate, bucket.burst) != (rate, burst) {
         bucket.tokens.set(now, rate, burst);
-        (bucket.rate, bucket.burst) = (rate, burst);
+        bucket.rate = rate;
+        bucket.burst = burst;
     }
     bucket
 }
@@ -241,7 +242,8 @@ mod tests {
     fn limiter(distributors: u128) -> RateLimiter {
         let members = Members::default();
         for number in 0..distributors {
-            let (node, address) = (NodeId::from_u128(number), format!("d{number}:1").parse().unwrap());
+            let node = NodeId::from_u128(number);
+            let address = format!("d{number}:1").parse().unwrap();
             members.join(ServiceKind::Distributor, node, address);
         }
         RateLimiter::new(members)
@@ -249,7 +251,8 @@ mod tests {
 
     #[test]
     fn allows_a_burst_and_then_limits_the_rate() {
-        let (limiter, limits) = (limiter(1), LimitsSettings::default());
+        let limiter = limiter(1);
+        let limits = LimitsSettings::default();
         let tenant: TenantId = "acme".parse().unwrap();
         let admit = |millis, bytes| limiter.admit(at(millis), &tenant, &limits, &[demand(None, bytes)]);
         assert_eq!(admit(0, 6 * MB), Ok(()));

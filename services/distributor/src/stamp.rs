@@ -66,7 +66,9 @@ mod tests {
 
     #[test]
     fn stamps_increase() {
-        let (late, early, later) = (env(1_999_999), env(-5), env(2_000_000));
+        let late = env(1_999_999);
+        let early = env(-5);
+        let later = env(2_000_000);
         let stamps = Stamps::new(&late);
         let made = [&late, &late, &early, &late, &later].map(|env| stamps.next(env));
         assert!(made.is_sorted_by(|one, next| one < next), "{made:?}");

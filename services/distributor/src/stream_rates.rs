@@ -177,7 +177,9 @@ impl StreamActivity {
                     Rate { bytes: mix(last.bytes, before.bytes), pushes: mix(last.pushes, before.pushes) }
                 }
             });
-            (self.since, self.bytes, self.pushes) = (now, 0, 0);
+            self.since = now;
+            self.bytes = 0;
+            self.pushes = 0;
         }
         self.shards = match self.rate {
             None => 1,
@@ -329,7 +331,8 @@ mod tests {
     fn tracks_and_forgets_streams() {
         let metrics = Registry::default();
         let rates = StreamRates::new(Duration::from_secs(1), true, clock(), &metrics);
-        let (one, other): (TenantId, TenantId) = ("t".parse().unwrap(), "u".parse().unwrap());
+        let one: TenantId = "t".parse().unwrap();
+        let other: TenantId = "u".parse().unwrap();
         let part = |stream| PushedPart { stream: StreamId::from_u128(stream), bytes: 1000, rows: 99 };
         let settings = settings(100);
         let shards = |tenant, millis, stream| rates.shards(tenant, &settings, part(stream), at(millis));
@@ -354,7 +357,9 @@ mod tests {
     #[test]
     fn a_tenant_leaves_room_for_the_streams_of_others() {
         let rates = StreamRates::new(Duration::from_secs(1), true, clock(), &Registry::default());
-        let (hostile, other, settings) = ("t".parse().unwrap(), "u".parse().unwrap(), settings(100));
+        let hostile = "t".parse().unwrap();
+        let other = "u".parse().unwrap();
+        let settings = settings(100);
         let part = |id: usize| PushedPart { stream: StreamId::from_u128(id as u128), bytes: 1000, rows: 5 };
         for id in 0..MAX_STREAMS {
             rates.shards(&hostile, &settings, part(id), at(0));

@@ -78,7 +78,8 @@ impl PushTask {
         }
         let Self { tenant, head, compiled, now, metrics, usage, activity, .. } = &self;
         let policy = head.policy.as_deref().and_then(|name| compiled.named_policy(name));
-        let (retention, granted) = (self.retention.as_ref(), self.granted.as_deref());
+        let retention = self.retention.as_ref();
+        let granted = self.granted.as_deref();
         let against = CheckContext {
             tenant,
             compiled,
@@ -101,7 +102,8 @@ impl PushTask {
     }
 
     fn decode(&self, mut body: Bytes, bound: SizeBound) -> Result<Decoded, PushError> {
-        let (held, mut is_compressed) = (&self.held, true);
+        let held = &self.held;
+        let mut is_compressed = true;
         if self.head.format == BodyFormat::OtlpFrame {
             (body, is_compressed) = read_frame(&body)?;
         }
@@ -129,7 +131,8 @@ impl PushTask {
             BodyFormat::Protobuf | BodyFormat::Message => return Ok(read_protobuf(&body, &allowance)?.into()),
             BodyFormat::Records(format) => {
                 let allows_metadata = self.compiled.limits.allow_structured_metadata;
-                let (options, rules) = (&self.head.records, self.compiled.ingest_rules()?);
+                let options = &self.head.records;
+                let rules = self.compiled.ingest_rules()?;
                 let context = RecordContext { options, now: self.now, allows_metadata, rules };
                 return Ok(read_records(&body, format, context, &allowance)?);
             }
@@ -161,10 +164,13 @@ impl PushTask {
     ) -> Result<(Vec<LabelledStream>, Vec<InvalidStream>), PushError> {
         let limits = &self.compiled.limits;
         let rules = &limits.label_rules;
-        let (tenant, values, now) = (&self.tenant, &*self.label_values, self.monotonic);
+        let tenant = &self.tenant;
+        let values = &*self.label_values;
+        let now = self.monotonic;
         let fixes = rules.is_active().then_some(LabelFixes { tenant, rules, values, now });
         let backfill = self.head.backfill.as_deref();
-        let (mut labelled, mut unreadable) = (Vec::with_capacity(streams.len()), Vec::new());
+        let mut labelled = Vec::with_capacity(streams.len());
+        let mut unreadable = Vec::new();
         let copies = Allowance::for_copies(&self.held);
         for PushedStream { labels, entries } in streams {
             let text = match (&labels, self.head.format) {
@@ -218,7 +224,8 @@ impl PushTask {
     ) -> Result<(), DecodeError> {
         let StreamLabels { labels, text, denied, .. } = labels;
         let level = self.compiled.levels.as_ref().and_then(|levels| levels.of_stream(labels));
-        let (mut row_pairs, mut row_bytes) = (0, level.map_or(0, str::len));
+        let mut row_pairs = 0;
+        let mut row_bytes = level.map_or(0, str::len);
         let mut add = |name: &str, value: &str| {
             row_pairs += 1;
             row_bytes += name.len() + value.len();

@@ -80,7 +80,8 @@ const LINES: Spec<3> = Spec {
 
 impl UsageTracker {
     pub(crate) fn new(meter: UsageMeter, has_tenants: bool, metrics: &Registry) -> Self {
-        let (bytes, lines) = (metrics.counter(BYTES), metrics.counter(LINES));
+        let bytes = metrics.counter(BYTES);
+        let lines = metrics.counter(LINES);
         Self { meter, series: Mutex::default(), has_tenants, bytes, lines }
     }
 
@@ -121,7 +122,9 @@ impl PushUsage {
         let StreamUsage { service, labels, .. } = stream;
         let (volume, repeated) = split_off(stream.volume, duplicates);
         if repeated.rows > 0 {
-            let (service, key, reason) = (service.clone(), self.key.clone(), "duplicate".to_owned());
+            let service = service.clone();
+            let key = self.key.clone();
+            let reason = "duplicate".to_owned();
             self.add(UsageItem::Dropped { service, key, reason }, repeated);
         }
         self.add(UsageItem::Stored { service: service.clone(), key: self.key.clone() }, volume);
@@ -141,7 +144,9 @@ impl PushUsage {
 
     /// Counts rows that have passed all checks, but are not acknowledged.
     pub(crate) fn dropped_stream(&self, stream: &StreamUsage, reason: &str) {
-        let (service, key, reason) = (stream.service.clone(), self.key.clone(), reason.to_owned());
+        let service = stream.service.clone();
+        let key = self.key.clone();
+        let reason = reason.to_owned();
         self.add(UsageItem::Dropped { service, key, reason }, stream.volume);
     }
 
@@ -191,7 +196,8 @@ impl Drop for Unanswered<'_> {
 
 /// Splits rows into new and repeated ones.
 fn split_off(all: Volume, duplicates: Volume) -> (Volume, Volume) {
-    let (rows, line_bytes) = (duplicates.rows.min(all.rows), duplicates.line_bytes.min(all.line_bytes));
+    let rows = duplicates.rows.min(all.rows);
+    let line_bytes = duplicates.line_bytes.min(all.line_bytes);
     // Ingesters do not count the level of an imported row, and older ones count no metadata.
     let metadata_bytes =
         if rows == all.rows { all.metadata_bytes } else { duplicates.metadata_bytes.min(all.metadata_bytes) };

@@ -49,7 +49,8 @@ impl Workers {
         }
         let turn = tokio::time::timeout(MAX_WAIT, self.queue.turn(&task.tenant)).await;
         let turn = turn.map_err(|_| PushError::Busy)?;
-        let (span, _guard) = (Span::current(), task.held.stop_on_drop());
+        let span = Span::current();
+        let _guard = task.held.stop_on_drop();
         let work = self.env.compute(move || {
             let _turn = turn;
             span.in_scope(|| task.run(body, bound))

@@ -86,7 +86,8 @@ async fn matching(
             && entry.deletes_applied.binary_search(&one.id).is_err()
     };
     let mut open: Vec<DeletedRows> = candidates.iter().filter(is_open).cloned().collect();
-    let (may_be_slow, owned) = (!open.is_empty(), entry.clone());
+    let may_be_slow = !open.is_empty();
+    let owned = entry.clone();
     let by_catalog = reader.selection.run_if(may_be_slow, move |_, budget| {
         open.retain(|one| !budget.is_stopped() && filter_may_match(one.filter.matchers(), &owned));
         open

@@ -117,7 +117,8 @@ async fn partitions(
     if start >= end {
         return Ok(BTreeSet::new());
     }
-    let (first, last) = (start.day(), Timestamp::from_nanos(end.nanos() - 1).day());
+    let first = start.day();
+    let last = Timestamp::from_nanos(end.nanos() - 1).day();
     let days = last.start().nanos().abs_diff(first.start().nanos()) / NANOS_PER_DAY;
     let mut partitions = BTreeSet::from([Partition::Wide]);
     if days < MIN_DAYS_TO_LIST {

@@ -24,11 +24,13 @@ impl Module for GatewayModule {
 
     fn start<'a>(&'a self, scope: &'a Scope) -> BoxFuture<'a, Result<(), StartError>> {
         Box::pin(async {
-            let (inner, planner) = (scope.clone(), Arc::clone(&self.planner));
+            let inner = scope.clone();
+            let planner = Arc::clone(&self.planner);
             scope.spawn("write catalog snapshots", async move {
                 inner.until_cancelled(planner.write_snapshots()).await;
             });
-            let (inner, planner) = (scope.clone(), Arc::clone(&self.planner));
+            let inner = scope.clone();
+            let planner = Arc::clone(&self.planner);
             scope.spawn("refresh catalog views", async move {
                 inner.until_cancelled(planner.refresh_views()).await;
             });

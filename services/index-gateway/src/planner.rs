@@ -97,7 +97,8 @@ impl GatewayPlanner {
         tenant: &TenantId,
         scope: &PlanScope,
     ) -> Result<(VisibleSelection, LiveSegments), CallError> {
-        let (clock, threads) = (&*self.env.clock, self.deletes.threads());
+        let clock = &*self.env.clock;
+        let threads = self.deletes.threads();
         // Invalid settings expire nothing.
         let retention = || self.limits.retention(tenant).unwrap_or_default();
         let mut selection =
@@ -184,7 +185,8 @@ impl GatewayPlanner {
         let plans =
             plan::read(self.reader(tenant, &selection), &live.segments, &request.needles, of, &labels)
                 .await?;
-        let (planned, ruled_out) = (plans.chunks(), plans.chunks_in_range - plans.chunks());
+        let planned = plans.chunks();
+        let ruled_out = plans.chunks_in_range - plans.chunks();
         self.metrics.chunks.with(["planned"]).add(planned);
         self.metrics.chunks.with(["ruled_out"]).add(ruled_out);
         self.metrics.chunk_refs.with(["matched"]).add(planned);
@@ -223,7 +225,8 @@ impl GatewayPlanner {
             let text = "some of the rows may have expired; read the others instead";
             return Err(CallError::new(ErrorKind::Unprocessable, text));
         }
-        let (minutes, labels) = (request.minutes_per_cell, request.labels);
+        let minutes = request.minutes_per_cell;
+        let labels = request.labels;
         let counted =
             histogram::read(self.reader(tenant, &selection), &live.segments, minutes, labels).await?;
         let head = Self::head(&live, counted.chunks_in_range);

@@ -64,7 +64,8 @@ fn build(id: u128, partition: Partition, lines: &[Line<'_>]) -> (Bytes, SegmentE
             .push(stream, &Row { timestamp, line: line.as_bytes(), metadata: &[], level: None }, None)
             .unwrap();
     }
-    let (id, uploader) = (SegmentId::from_u128(id), NodeId::from_u128(1));
+    let id = SegmentId::from_u128(id);
+    let uploader = NodeId::from_u128(1);
     let provenance = Provenance::fresh(id, uploader);
     let bytes: Bytes = builder.finish(provenance, Effort::Fresh).unwrap().bytes.into();
     let segment = Segment::open(&bytes, bytes.len() as u64).unwrap();
@@ -100,7 +101,8 @@ impl Fixture {
     }
 
     fn with(limits: TenantLimits) -> Self {
-        let (env, registry) = (Env::system(), Registry::default());
+        let env = Env::system();
+        let registry = Registry::default();
         let store = Store::new(Backing::memory(), StoreOptions::default(), env.clone(), &registry);
         let catalog = Catalog::new(store.clone(), env.clone(), &registry);
         let segments = Segments::new(catalog.clone(), &ChunkStoreSettings::default(), &registry);
@@ -116,7 +118,8 @@ impl Fixture {
     }
 
     async fn add(&self, entry: SegmentEntry, embedded_bytes: Option<Bytes>) -> SegmentEntry {
-        let (name, last) = (self.catalog.new_fact_id(), in_an_hour(&Env::system()));
+        let name = self.catalog.new_fact_id();
+        let last = in_an_hour(&Env::system());
         let new = vec![NewSegment { entry: entry.clone(), embedded_bytes }];
         let added = self.catalog.add(&tenant(), entry.partition, name, new, last).await.unwrap();
         added.into_iter().next().unwrap()
@@ -206,7 +209,8 @@ async fn days_and_wide() {
 async fn removed_and_announced_segments() {
     let fixture = Fixture::new();
     let line: &[Line<'_>] = &[(r#"{app="a"}"#, 10, "line")];
-    let (one, other) = (fixture.put(1, day(0), line).await, fixture.put(2, day(0), line).await);
+    let one = fixture.put(1, day(0), line).await;
+    let other = fixture.put(2, day(0), line).await;
     let fresh = fixture.put(3, day(0), line).await;
     fixture.add(one.clone(), None).await;
     fixture.add(other.clone(), None).await;
@@ -214,7 +218,8 @@ async fn removed_and_announced_segments() {
     assert_eq!(fixture.ids(any()).await, [1, 2]);
     let inputs = vec![Input { id: one.id, embedded_in: None }, Input { id: other.id, embedded_in: None }];
     let merged = fixture.put(4, day(0), line).await;
-    let (name, last) = (fixture.catalog.new_fact_id(), in_an_hour(&Env::system()));
+    let name = fixture.catalog.new_fact_id();
+    let last = in_an_hour(&Env::system());
     fixture.catalog.swap(&tenant(), day(0), name, vec![merged], inputs, last).await.unwrap();
     assert_eq!(fixture.ids(any()).await, [4]);
     // An ingester still announces a merged segment, and one that is not in the catalog yet.
@@ -285,7 +290,8 @@ async fn first_rows_read_only_matching_segments() {
         }
         let lines: Vec<Line<'_>> =
             lines.iter().map(|(labels, second)| (labels.as_str(), *second, "line")).collect();
-        let (id, is_there) = (number as u128 + 1, (8..12).contains(&number));
+        let id = number as u128 + 1;
+        let is_there = (8..12).contains(&number);
         let entry = match is_there {
             true => fixture.put(id, day(0), &lines).await,
             false => build(id, day(0), &lines).1,
@@ -380,7 +386,8 @@ async fn a_deleted_object_of_the_catalog_is_a_warning() {
     let fixture = Fixture::new();
     for id in 1..=3 {
         let entry = fixture.put(id, day(0), &[(r#"{app="a"}"#, 1, "line")]).await;
-        let (new, last) = (vec![NewSegment { entry, embedded_bytes: None }], in_an_hour(&Env::system()));
+        let new = vec![NewSegment { entry, embedded_bytes: None }];
+        let last = in_an_hour(&Env::system());
         fixture.catalog.add(&tenant(), day(0), FactId::from_u128(id), new, last).await.unwrap();
     }
     let deleted = FactName { kind: FactKind::Add, id: FactId::from_u128(2) };
@@ -471,7 +478,8 @@ async fn deletes_are_named_while_segments_have_their_rows() {
     let fixture = Fixture::with(limits);
     let lines: &[Line<'_>] = &[(r#"{app="a"}"#, 5, "x"), (r#"{app="b"}"#, 7, "x")];
     let entry = fixture.put(1, day(0), lines).await;
-    let (id, deletes) = (DeleteRequestId::from_u128(9), Deletes::new(fixture.store.clone(), Env::system()));
+    let id = DeleteRequestId::from_u128(9);
+    let deletes = Deletes::new(fixture.store.clone(), Env::system());
     let heads = async |selector: &str, entry: &SegmentEntry, known: Vec<DeleteRequestId>| {
         let announced = vec![entry.clone()];
         let scope = PlanScope { announced, deletes_known: known, ..scope(selector, 0, 50) };
@@ -488,7 +496,8 @@ async fn deletes_are_named_while_segments_have_their_rows() {
         Err(ErrorKind::Unavailable),
         "it does not exist"
     );
-    let (start, end) = (Timestamp::EPOCH, Timestamp::from_secs(10));
+    let start = Timestamp::EPOCH;
+    let end = Timestamp::from_secs(10);
     let new = NewDelete { query: r#"{app="a"} |= "x""#.to_owned(), start, end, created: end };
     deletes.create(&tenant(), id, new).await.unwrap();
     // Another process created it, so this one has to load it.
@@ -525,7 +534,8 @@ async fn streams_without_a_visible_row_have_no_labels() {
     let entry = fixture.put(1, Partition::Wide, lines).await;
     let deletes = Deletes::new(fixture.store.clone(), Env::system());
     for (id, query) in [(1, r#"{app=~".+"} |= "x""#), (2, r#"{app="whole"}"#)] {
-        let (start, end) = (Timestamp::from_secs(ago(60)), Timestamp::from_secs(now));
+        let start = Timestamp::from_secs(ago(60));
+        let end = Timestamp::from_secs(now);
         let new = NewDelete { query: query.to_owned(), start, end, created: end };
         deletes.create(&tenant(), DeleteRequestId::from_u128(id), new).await.unwrap();
     }
@@ -547,14 +557,16 @@ async fn labels_read_lines_only_if_a_delete_request_may_match_them() {
         let fixture = Fixture::with(limits().with_retention(true));
         let (bytes, entry) = build(1, day(0), &[(r#"{app="a"}"#, 5, "request id00000007")]);
         let segment = Segment::open(&bytes, bytes.len() as u64).unwrap();
-        let (mut bytes, times) = (bytes.to_vec(), segment.pages(0, Columns::default()));
+        let mut bytes = bytes.to_vec();
+        let times = segment.pages(0, Columns::default());
         for page in segment.pages(0, Columns::ALL) {
             bytes[page.range.start as usize] ^= u8::from(times.iter().all(|time| time.range != page.range));
         }
         let key = Key::segment(&tenant(), day(0), entry.id);
         fixture.store.put(&key, bytes.into()).await.unwrap();
         fixture.add(entry, None).await;
-        let (start, end) = (Timestamp::EPOCH, Timestamp::from_secs(10));
+        let start = Timestamp::EPOCH;
+        let end = Timestamp::from_secs(10);
         let new = NewDelete { query: format!(r#"{{app=~".+"}} |= "{needle}""#), start, end, created: end };
         let deletes = Deletes::new(fixture.store.clone(), Env::system());
         deletes.create(&tenant(), DeleteRequestId::from_u128(1), new).await.unwrap();

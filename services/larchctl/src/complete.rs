@@ -70,7 +70,9 @@ struct Place {
 }
 
 fn find_place(typed: &str) -> Option<Place> {
-    let (mut selector, mut quote, mut is_escaped) = (None, None, false);
+    let mut selector = None;
+    let mut quote = None;
+    let mut is_escaped = false;
     for (index, character) in typed.char_indices() {
         match (character, quote) {
             _ if std::mem::take(&mut is_escaped) => {}

@@ -92,7 +92,8 @@ impl UsageArgs {
                 return self.print(&self.noisiest_patterns(&client).await?);
             }
             let report = self.fetch(&client).await?;
-            let (from, to) = (text(&report["from"]), text(&report["to"]));
+            let from = text(&report["from"]);
+            let to = text(&report["to"]);
             let rows = items(&report[if self.queries { "queries" } else { "rows" }]);
             if rows.is_empty() {
                 note(format_args!("Nothing was counted from {from} to {to}."));
@@ -179,7 +180,8 @@ impl UsageArgs {
         for row in rows {
             for (reason, dropped) in row["dropped"].as_object().into_iter().flatten() {
                 let mut cells = Vec::from_iter(names.iter().map(|name| self.name_cell(text(&row[name]))));
-                let (bytes, lines) = (number(&dropped["bytes"]), number(&dropped["lines"]));
+                let bytes = number(&dropped["bytes"]);
+                let lines = number(&dropped["lines"]);
                 cells.extend([self.name_cell(reason), Cell::bytes(bytes), Cell::count(lines)]);
                 table.add(cells);
             }
@@ -205,7 +207,8 @@ impl UsageArgs {
     async fn noisiest_patterns(&self, client: &Client) -> Result<Table, Failure> {
         let (from, to) = self.days();
         let last = to.map_or(Ok(now().day()), utc_day)?;
-        let (start, end) = (from.map_or(Ok(last), utc_day)?.start(), last.next().start());
+        let start = from.map_or(Ok(last), utc_day)?.start();
+        let end = last.next().start();
         let range = Range { start, end: end.min(now()) };
         if range.is_empty() {
             return Err(Failure::Usage("the first day is after the last one, or after today".to_owned()));

@@ -59,7 +59,8 @@ impl Cpu {
         pool: Option<&Runtime>,
         step: impl FnOnce(&StopFlag) -> T + Send + 'static,
     ) -> Result<T, CallError> {
-        let (stop, slot) = (self.stop.clone(), self.slot.clone());
+        let stop = self.stop.clone();
+        let slot = self.slot.clone();
         let turn = match &self.turns {
             Some((threads, tenant)) => Some(threads.turn(tenant).await),
             None => None,

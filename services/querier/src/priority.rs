@@ -80,7 +80,8 @@ mod tests {
     #[test]
     fn only_large_scans_beside_another_tenant_get_a_low_priority() {
         run(1, |world| async move {
-            let (env, low) = (Env { compute: Compute::Threads, ..world.env }, LowPriority::default());
+            let env = Env { compute: Compute::Threads, ..world.env };
+            let low = LowPriority::default();
             let before = getpriority_process(None).unwrap();
             for tenant in ["a", "a", "b"] {
                 assert!(low.pool_for(&env, LARGE_BYTES).is_none());

@@ -60,7 +60,8 @@ impl Module for QuerierModule {
     }
 
     fn start<'a>(&'a self, scope: &'a Scope) -> BoxFuture<'a, Result<(), StartError>> {
-        let (worker, inner) = (self.worker.clone(), scope.clone());
+        let worker = self.worker.clone();
+        let inner = scope.clone();
         self.tails.start(scope);
         scope.spawn("querier worker", worker.run(inner));
         Box::pin(async { Ok(()) })

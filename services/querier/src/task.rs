@@ -75,7 +75,8 @@ impl Task {
         if self.context.has_several_tenants() {
             metric.selectors_mut().into_iter().for_each(|matchers| rename_tenant_label(matchers));
         }
-        let (now, limits) = (self.now, self.limits);
+        let now = self.now;
+        let limits = self.limits;
         self.cpu.run(move |_| MetricQuery::new(&metric, steps, now, &limits)).await
     }
 

@@ -62,7 +62,8 @@ pub(crate) fn check_statement(text: &str, limits: &ReadLimits, tags: &QueryTags)
 }
 
 fn check_labels(scan: &Scan<'_>, limits: &ReadLimits) -> Result<(), LimitError> {
-    let (mut present, mut known) = (Vec::new(), BTreeSet::new());
+    let mut present = Vec::new();
+    let mut known = BTreeSet::new();
     for matcher in scan.matchers {
         if known.insert(&matcher.name) {
             present.push(matcher.name.clone());

@@ -66,7 +66,8 @@ pub(crate) async fn compute<T: Send + 'static>(
     tenants: &TenantSet,
     work: impl FnOnce(&StopFlag) -> T + Send + 'static,
 ) -> Result<T, ReadError> {
-    let (turn, waiting) = (frontend.threads.turn(paying_tenant(tenants)).await, StopOnDrop::default());
+    let turn = frontend.threads.turn(paying_tenant(tenants)).await;
+    let waiting = StopOnDrop::default();
     let stop = waiting.flag();
     let done = frontend.env.compute(move || {
         let _turn = turn;

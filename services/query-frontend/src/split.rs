@@ -176,7 +176,9 @@ mod tests {
 
     #[test]
     fn log_ranges_grow() {
-        let (hour, backward, forward) = (Span::from_secs(10), Direction::Backward, Direction::Forward);
+        let hour = Span::from_secs(10);
+        let backward = Direction::Backward;
+        let forward = Direction::Forward;
         for (range, direction, most, want) in [
             ((0, 10), backward, None, vec![(0, 10)]),
             ((5, 15), backward, None, vec![(5, 15)]),
@@ -251,7 +253,8 @@ mod tests {
             start in 0i64..1000, length in 1i64..1000, interval in 1i64..400, step in 1i64..100,
             most in prop::option::of(1i64..500), backward in any::<bool>(),
         ) {
-            let (range, span) = ((at(start), at(start + length)), Span::from_secs);
+            let range = (at(start), at(start + length));
+            let span = Span::from_secs;
             let direction = if backward { Direction::Backward } else { Direction::Forward };
             let mut growing = split_growing(range, span(interval), direction, most.map(span));
             if backward {

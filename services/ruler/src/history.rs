@@ -45,7 +45,8 @@ pub(crate) struct History {
 
 impl History {
     pub(crate) fn new(services: Services, workers: Workers, pool: &Arc<MemoryPool>) -> Self {
-        let (pushes, memory) = (FairQueue::new(PARALLEL_PUSHES, 1), TenantMemory::new(pool, MAX_WAITING));
+        let pushes = FairQueue::new(PARALLEL_PUSHES, 1);
+        let memory = TenantMemory::new(pool, MAX_WAITING);
         Self { services, workers, pushes, memory, scope: OnceLock::new() }
     }
 
@@ -62,7 +63,9 @@ impl History {
             warn!(group = %id, "changes of alerts are missing in the history: too many wait to be stored");
             return;
         }
-        let (history, id, inner) = (Arc::clone(self), id.clone(), scope.clone());
+        let history = Arc::clone(self);
+        let id = id.clone();
+        let inner = scope.clone();
         scope.spawn("alert-history", async move {
             let _memory = memory;
             if let Some(Err(error)) = inner.until_cancelled(history.write(&id, transitions)).await {

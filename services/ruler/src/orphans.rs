@@ -55,7 +55,8 @@ async fn find_orphans(ruler: &Ruler, tenant: &TenantId) -> Option<Vec<GroupId>> 
         for group in groups.iter().filter(|group| ruler.forbidden_source(tenant, group).is_none()) {
             let id =
                 GroupId { tenant: tenant.clone(), namespace: namespace.clone(), name: group.name.clone() };
-            let (owner, is_adopted) = (ruler.owner(&id), ruler.adopted.lock().contains(&id));
+            let owner = ruler.owner(&id);
+            let is_adopted = ruler.adopted.lock().contains(&id);
             // If two rulers have adopted a group at the same time, the one with the lower id keeps it.
             let is_covered = others.iter().any(|(node, groups)| {
                 groups.contains(&id) && (!is_adopted || *node == owner || *node < ruler.node)

@@ -78,7 +78,8 @@ impl RuleQueries {
         timeout: Duration,
         call: impl Fn(Arc<dyn Queries>, TenantContext) -> F,
     ) -> Result<T, CallError> {
-        let (begun, deadline) = (self.services.env.clock.monotonic(), Deadline::after(timeout));
+        let begun = self.services.env.clock.monotonic();
+        let deadline = Deadline::after(timeout);
         self.metrics.queries.inc();
         let addresses = match &self.configured {
             Some(address) => vec![address.clone()],
@@ -134,7 +135,8 @@ fn with_limit(error: CallError, timeout: Duration) -> CallError {
 }
 
 fn read(response: InstantResponse, limits: &LimitsSettings) -> Result<Vec<Sample>, CallError> {
-    let (mut bytes, mut samples) = (0, Vec::with_capacity(response.samples.len()));
+    let mut bytes = 0;
+    let mut samples = Vec::with_capacity(response.samples.len());
     for InstantSample { labels, value } in response.samples {
         let labels = labels.iter().map(|pair| (pair.name.as_str(), pair.value.as_str()));
         bytes += 8 + labels.clone().map(|(name, value)| name.len() + value.len()).sum::<usize>();

@@ -120,7 +120,8 @@ struct RulerModule {
 
 impl RulerModule {
     async fn run(&self, scope: &Scope) -> Result<(), StartError> {
-        let (host, ruler) = (&self.host, &self.ruler);
+        let host = &self.host;
+        let ruler = &self.ruler;
         // A module starts once.
         drop(self.scope.set(scope.clone()));
         ruler.remote.start(scope).await?;

@@ -126,7 +126,8 @@ impl Ruler {
             },
             metrics: metrics.clone(),
         };
-        let (pool, evaluators) = (MemoryPool::new(settings.max_memory), Workers::new(&host.env));
+        let pool = MemoryPool::new(settings.max_memory);
+        let evaluators = Workers::new(&host.env);
         Ok(Self {
             env: host.env.clone(),
             tenancy: host.tenancy.clone(),
@@ -170,7 +171,8 @@ impl Ruler {
 
     /// Whether the rules of a tenant are evaluated.
     pub(crate) fn is_enabled(&self, tenant: &TenantId) -> bool {
-        let (enabled, disabled) = (&self.settings.enabled_tenants, &self.settings.disabled_tenants);
+        let enabled = &self.settings.enabled_tenants;
+        let disabled = &self.settings.disabled_tenants;
         let is_in = |list: &[String]| list.iter().any(|name| name == tenant.as_str());
         (enabled.is_empty() || is_in(enabled)) && !is_in(disabled)
     }

@@ -170,7 +170,8 @@ impl Loads {
         {
             return;
         }
-        let (loads, tenant) = (Arc::clone(self), tenant.clone());
+        let loads = Arc::clone(self);
+        let tenant = tenant.clone();
         self.scope.spawn("rule-load", async move {
             while loads.take_request(&tenant)
                 && loads.scope.until_cancelled(loads.load(&tenant)).await.is_some()
@@ -189,7 +190,8 @@ impl Loads {
     }
 
     async fn load(&self, tenant: &TenantId) {
-        let (ruler, name) = (&self.ruler, tenant.as_str());
+        let ruler = &self.ruler;
+        let name = tenant.as_str();
         let permit = self.reads.acquire().await;
         let namespaces = ruler.load_rules(tenant, &ruler.loaders).await;
         drop(permit);
@@ -289,7 +291,8 @@ async fn replace(
     }
     ruler.notifier.prepare(&id.tenant);
     let started = start(ruler, scope, id.clone(), prepared, running).await;
-    let (labels, metrics) = (started.metric_labels(), &ruler.metrics.groups);
+    let labels = started.metric_labels();
+    let metrics = &ruler.metrics.groups;
     metrics.rules.with(labels).set(i64::try_from(started.group().rules.len()).unwrap_or(i64::MAX));
     metrics.interval.with(labels).set(started.schedule.interval().as_secs_f64());
     metrics.disabled.with(labels).set(i64::from(started.disabled.is_some()));

@@ -127,8 +127,8 @@ impl Columns {
     /// Returns the column of `regexp_extract()` of another one. `None` if only the engine can compute it.
     pub(crate) fn add_extract(&mut self, of: &str, regex: &str) -> Option<String> {
         let sources = self.get(of).filter(|column| column.sources.extract.is_none())?.sources.sources.clone();
-        let (name, extract) =
-            (format!("`regexp_extract({}, '{regex}')`", of.trim_matches('`')), Some(regex.to_owned()));
+        let name = format!("`regexp_extract({}, '{regex}')`", of.trim_matches('`'));
+        let extract = Some(regex.to_owned());
         if self.get(&name).is_none() {
             let others = self.0.iter().filter_map(|column| column.sources.extract.as_ref());
             fit_together(others.chain(&extract)).then_some(())?;
@@ -200,7 +200,8 @@ fn source(kind: SourceKind, name: &str) -> Option<Source> {
 
 /// Adds a number to a name that is taken: `count`, `count_2`.
 pub(crate) fn unique_name(name: &str, is_taken: impl Fn(&str) -> bool) -> String {
-    let (mut unique, mut number) = (name.to_owned(), 1);
+    let mut unique = name.to_owned();
+    let mut number = 1;
     while is_taken(&unique) {
         number += 1;
         unique = format!("{name}_{number}");

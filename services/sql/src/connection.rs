@@ -45,7 +45,8 @@ impl Connection {
 impl Input {
     /// Returns at the end of the input.
     pub(crate) fn read_all(self) -> io::Result<()> {
-        let (mut input, mut length) = (io::stdin().lock(), [0; 4]);
+        let mut input = io::stdin().lock();
+        let mut length = [0; 4];
         while input.read_exact(&mut length).is_ok() {
             let mut frame = vec![0; u32::from_le_bytes(length) as usize];
             input.read_exact(&mut frame)?;

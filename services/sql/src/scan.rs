@@ -93,7 +93,8 @@ impl PartitionStream for ScanSource {
     }
 
     fn execute(&self, _: Arc<TaskContext>) -> SendableRecordBatchStream {
-        let (mut reader, is_repeated) = (self.unread.clone(), self.is_started.swap(true, Ordering::Relaxed));
+        let mut reader = self.unread.clone();
+        let is_repeated = self.is_started.swap(true, Ordering::Relaxed);
         // The frontend would go on where the first reader is.
         let next = move || {
             if is_repeated {
@@ -116,12 +117,14 @@ impl Reader {
             }
             self.read_block()?;
         }
-        let (mut rows, mut bytes) = (Vec::new(), 0);
+        let mut rows = Vec::new();
+        let mut bytes = 0;
         while rows.len() < BATCH_ROWS
             && bytes < BATCH_BYTES
             && let Some(place) = self.rows.next()
         {
-            let (batch, row) = (&self.batches[place.batch as usize], place.row as usize);
+            let batch = &self.batches[place.batch as usize];
+            let row = place.row as usize;
             bytes += batch.texts.iter().filter_map(|column| column.get(row)).map(str::len).sum::<usize>();
             rows.push((batch, row));
         }
@@ -154,7 +157,9 @@ impl Reader {
         if is_newest_first {
             rows.reverse();
         }
-        (self.rows, self.batches, self.is_last) = (rows.into_iter(), block.batches, block.is_last);
+        self.rows = rows.into_iter();
+        self.batches = block.batches;
+        self.is_last = block.is_last;
         Ok(())
     }
 }

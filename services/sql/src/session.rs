@@ -82,7 +82,8 @@ impl Session {
         for warning in warnings {
             connection.warn(warning)?;
         }
-        let (mut state, format) = (self.0.clone(), statement.format());
+        let mut state = self.0.clone();
+        let format = statement.format();
         state.execution_props_mut().query_execution_start_time =
             timestamp_ns_to_datetime(statement.now_ns).map(|now| now.and_utc());
         // One row more than fits is enough to refuse the result.

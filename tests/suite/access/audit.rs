@@ -214,7 +214,8 @@ fn the_audit_tenant_gets_the_records_and_nothing_else() {
 fn a_change_does_not_run_without_its_record() {
     let Guarded { larch, folder } = Guarded::start("", "");
     let key = shop_key(&larch);
-    let (directory, away) = (folder.path().join("data/audit/0"), folder.path().join("away"));
+    let directory = folder.path().join("data/audit/0");
+    let away = folder.path().join("away");
     std::fs::rename(&directory, &away).expect("move the directory");
     std::fs::write(&directory, "").expect("block its name");
 
@@ -234,7 +235,8 @@ fn a_change_does_not_run_without_its_record() {
 
 #[test]
 fn an_outage_of_the_store_blocks_no_operation() {
-    let (store, folder) = (StoreServer::start(), tempfile::tempdir().expect("a folder"));
+    let store = StoreServer::start();
+    let folder = tempfile::tempdir().expect("a folder");
     std::fs::write(folder.path().join("access.yaml"), access_file("")).expect("write the access file");
     let settings = format!(
         "common:\n  path_prefix: ./data\n  replication_factor: 1\n  storage: {}\ningester: {{wal: {{disk_full_threshold: 0}}}}",

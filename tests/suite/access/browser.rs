@@ -69,7 +69,8 @@ fn a_cookie_has_the_grants_and_the_budget_of_its_key() {
 #[test]
 fn a_login_with_a_password_ends_when_the_password_changes() {
     let user = |password| {
-        let (hash, grant) = (hash_password(password), "{tenants: [shop], roles: [read]}");
+        let hash = hash_password(password);
+        let grant = "{tenants: [shop], roles: [read]}";
         format!("users: [{{name: ali, password_hash: '{hash}', grants: [{grant}]}}]")
     };
     let guarded = Guarded::start("", &user("open sesame"));
@@ -154,7 +155,8 @@ fn callers_list_only_the_tenants_that_they_may_read() {
 #[test]
 fn a_login_ends_with_its_hash_and_is_limited_in_number() {
     let guarded = Guarded::start("", "");
-    let (larch, authorization) = (&guarded.larch, bearer(ADMIN));
+    let larch = &guarded.larch;
+    let authorization = bearer(ADMIN);
     let from_tls =
         [("authorization", &*authorization), ("origin", "https://a"), ("sec-fetch-site", "same-origin")];
     let answer = larch.request("POST", LOGIN, &from_tls, "");
@@ -176,7 +178,8 @@ fn a_login_ends_with_its_hash_and_is_limited_in_number() {
 #[test]
 fn a_logout_and_a_revocation_end_a_login_in_all_processes() {
     let cluster = start_cluster(&[node("all", "larch", "a"), node("edge", "larch-distributor", "a")], "", "");
-    let (all, edge) = (cluster.node("all"), cluster.node("edge"));
+    let all = cluster.node("all");
+    let edge = cluster.node("edge");
     let key = create_key(all, json!({"tenants": ["shop", "bank"], "roles": ["read"]}));
     check(&push_line(all, ADMIN, "shop", json!({"app": "shop"}), "line"), 204, "");
     let target = with_query("/loki/api/v1/tail", [("query", r#"{app="shop"}"#), ("tenant", "shop")]);

@@ -24,8 +24,8 @@ struct Authority(TempDir);
 
 impl Authority {
     fn new(name: &str) -> Self {
-        let (authority, key) =
-            (Self(tempfile::tempdir().expect("a folder")), KeyPair::generate().expect("a key"));
+        let authority = Self(tempfile::tempdir().expect("a folder"));
+        let key = KeyPair::generate().expect("a key");
         let mut parameters = CertificateParams::default();
         parameters.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         parameters.distinguished_name.push(DnType::CommonName, name);
@@ -147,7 +147,8 @@ fn wait_for_metric(larch: &ServerProcess, files: &str, failed: u8) {
 fn a_certificate_has_the_grants_of_its_exact_names() {
     let authority = Authority::new("first");
     let mut server = Guarded::start(&authority.settings(), GRANTS);
-    let (grpc, larch) = (grpc_address(&mut server.larch), &server.larch);
+    let grpc = grpc_address(&mut server.larch);
+    let larch = &server.larch;
     for (file, status, code) in [
         ("collector", 204, Code::Ok),
         ("agent", 204, Code::Ok),
@@ -170,8 +171,8 @@ fn a_certificate_has_the_grants_of_its_exact_names() {
 fn only_configured_names_make_members_and_the_others_use_the_secret() {
     let nodes = [node("a", "larch", "a"), node("querier", "larch-querier", "a")];
     for names in ["", "node.test", "elsewhere.test"] {
-        let (authority, flag) =
-            (Authority::new("first"), format!("-memberlist.member-certificate-names={names}"));
+        let authority = Authority::new("first");
+        let flag = format!("-memberlist.member-certificate-names={names}");
         let flags =
             ["-access.file=../access.yaml", "-memberlist.cluster-secret=the-secret-of-this-cluster", &flag];
         let flags = if names.is_empty() { &flags[..2] } else { &flags[..] };
@@ -211,9 +212,11 @@ fn only_configured_names_make_members_and_the_others_use_the_secret() {
 fn changed_files_replace_the_old_ones_unless_they_are_broken() {
     let [old, new] = ["old", "new"].map(Authority::new);
     let mut server = Guarded::start(&old.settings(), GRANTS);
-    let (grpc, larch) = (grpc_address(&mut server.larch), &server.larch);
+    let grpc = grpc_address(&mut server.larch);
+    let larch = &server.larch;
 
-    let (certificate, key) = (old.read("node"), KeyPair::generate().expect("a key").serialize_pem());
+    let certificate = old.read("node");
+    let key = KeyPair::generate().expect("a key").serialize_pem();
     let (certificate, _) = certificate.split_once("-----BEGIN PRIVATE").expect("a key");
     old.write("node", &format!("{certificate}{key}"));
     for files in ["http_tls", "grpc_tls"] {

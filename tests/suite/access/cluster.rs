@@ -50,8 +50,8 @@ fn a_revocation_reaches_all_processes_and_open_tails() {
 fn an_outage_of_the_store_is_no_401() {
     let cluster = start_cluster(&NODES, "", "");
     let grant = json!({"tenants": ["shop"], "roles": ["write"]});
-    let (known, new) =
-        (create_key(cluster.node("gateway"), grant.clone()), create_key(cluster.node("gateway"), grant));
+    let known = create_key(cluster.node("gateway"), grant.clone());
+    let new = create_key(cluster.node("gateway"), grant);
     let push = |key| push_line(cluster.node("frontend"), key, "shop", json!({"app": "shop"}), "line");
     check(&push(&known), 204, "");
 

@@ -80,7 +80,8 @@ impl Outcome {
 #[test]
 fn the_first_five_minutes() {
     let folder = tempfile::tempdir().expect("a folder");
-    let (folder, offline) = (folder.path(), User::offline(folder.path()));
+    let folder = folder.path();
+    let offline = User::offline(folder);
     let admin_key = offline.run("access init access.yaml").ok();
     let file = folder.join("access.yaml");
     assert_eq!(file.metadata().expect("the file").permissions().mode() & 0o777, 0o600);
@@ -90,7 +91,8 @@ fn the_first_five_minutes() {
     let larch = start_in(folder, "larch", "", &["-access.file=access.yaml"]);
     let admin = User::new(&larch, folder, &admin_key);
     let key = admin.run(r#"key create --tenant shop --role read,write --selector {env="dev"}"#).ok();
-    let (developer, id) = (User::new(&larch, folder, &key), id_of(&key));
+    let developer = User::new(&larch, folder, &key);
+    let id = id_of(&key);
     let grant = r#"read,write on shop if {env="dev"}"#;
     assert_eq!(
         developer.run("whoami").ok(),
@@ -144,7 +146,8 @@ fn only_flags_decide_the_grant_of_a_key() {
 
 #[test]
 fn a_creation_is_not_repeated_and_a_revocation_sends_no_secret() {
-    let (folder, receiver) = (tempfile::tempdir().expect("a folder"), Receiver::start());
+    let folder = tempfile::tempdir().expect("a folder");
+    let receiver = Receiver::start();
     let user = User { address: receiver.address(), folder: folder.path(), key: "token" };
     user.run(&format!("key revoke {ADMIN}")).ok();
     let damaged = user.run("key revoke larch_ad_secret");
@@ -196,7 +199,8 @@ fn a_used_up_budget_ends_a_patient_command() {
 fn commands_of_operators_send_their_key_to_every_member() {
     let nodes = [node("set-0", "larch", "a"), node("set-1", "larch", "a")];
     let cluster = start_cluster(&nodes, "limits_config: {import_rate_mb: 50}", "");
-    let (larch, folder) = (cluster.node("set-1"), cluster.folder());
+    let larch = cluster.node("set-1");
+    let folder = cluster.folder();
     let key = create_key(larch, json!({"roles": ["monitor"]}));
     let [admin, monitor, stranger] = [ADMIN, &key, ""].map(|key| User::new(larch, folder, key));
     assert!(monitor.run("ring status").ok().contains("set-0"));

@@ -50,7 +50,8 @@ fn count_rows(answer: &HttpResponse) -> usize {
 fn acknowledged_records_survive_a_crash_and_retries_add_none() {
     let folder = tempfile::tempdir().expect("a folder");
     let settings = format!("auth_enabled: false\nserver: {{{PORTS}}}");
-    let (requests, time) = (requests("web"), now().nanos());
+    let requests = requests("web");
+    let time = now().nanos();
     for round in 0..3 {
         let mut larch = start_in(folder.path(), "larch", &settings, &[]);
         let stored = count_rows(&query(&larch, "", "", r#"{service_name=~".+"}"#));
@@ -78,7 +79,8 @@ fn extra_ports_serve_only_their_input() {
     );
     let mut larch = ServerProcess::start(with_config(binary("larch"), folder.path(), &settings));
     larch.get_until("/logs/ready", |answer| answer.status == 200);
-    let (key, event) = (bearer(ADMIN), json!({"@t": now().to_string()}).to_string());
+    let key = bearer(ADMIN);
+    let event = json!({"@t": now().to_string()}).to_string();
     for (port, has_key, method, path, body, status) in [
         ("Seq", false, "GET", "/", "", 200),
         ("Seq", false, "GET", "/api/events", "", 200),
@@ -125,7 +127,8 @@ fn keys_and_their_selectors_apply_in_any_process_of_a_cluster() {
 #[test]
 fn any_process_forwards_otlp_over_grpc() {
     let cluster = Cluster::start(&[node("all", "larch", "a"), node("other", "larch-querier", "a")], "");
-    let ([grpc, _], other) = (cluster.inner_addresses("other"), cluster.node("other"));
+    let [grpc, _] = cluster.inner_addresses("other");
+    let other = cluster.node("other");
     for (number, port) in [grpc, other.address()].into_iter().enumerate() {
         let call = |message: &[u8]| call_grpc(port, GRPC, Some("shop"), message);
         assert!(call(&export(&format!("line {number}"), now().nanos())).expect("success").is_empty());
@@ -144,8 +147,10 @@ fn pages_of_configured_origins_can_only_push() {
     let from = |origin, method, path, header| {
         larch.request(method, path, &[origin, ("sec-fetch-site", "cross-site"), header], "line")
     };
-    let (writer, admin) = (bearer(&key), bearer(ADMIN));
-    let (writer, admin) = (("authorization", writer.as_str()), ("authorization", admin.as_str()));
+    let writer = bearer(&key);
+    let admin = bearer(ADMIN);
+    let writer = ("authorization", writer.as_str());
+    let admin = ("authorization", admin.as_str());
     let asks = ("access-control-request-headers", "authorization");
 
     let preflight = from(SHOP, "OPTIONS", LINES, asks);

@@ -177,7 +177,8 @@ fn the_file_is_reloaded_and_a_broken_one_is_ignored() {
     };
 
     let guarded = Guarded::start("", "");
-    let (larch, ali) = (&guarded.larch, basic("ali", "open sesame"));
+    let larch = &guarded.larch;
+    let ali = basic("ali", "open sesame");
     let ali = [("authorization", ali.as_str())];
     assert_eq!(larch.request("GET", WHOAMI, &ali, "").status, 401);
     std::fs::write(guarded.file(), with_user("")).expect("write the file");
@@ -234,7 +235,8 @@ fn a_budget_stops_reads_but_not_pushes_and_survives_a_restart() {
     check(&refused.expect("a refusal"), 429, "daily budget");
     check(&push_line(&larch, &key, "", json!({"app": "shop"}), "more"), 204, "");
     check(&query(&larch, ADMIN, "shop", SHOP), 200, "long");
-    let (day, before) = (now().day(), parse(&call(&larch, &key, "", "GET", WHOAMI, "")));
+    let day = now().day();
+    let before = parse(&call(&larch, &key, "", "GET", WHOAMI, ""));
     larch.stop();
 
     let larch = start_in(folder.path(), "larch", "", &["-access.file=access.yaml"]);

@@ -45,7 +45,8 @@ impl Site {
         let new = self.server.file().with_extension("new");
         std::fs::write(&new, text).expect("write the access file");
         std::fs::rename(new, self.server.file()).expect("replace the access file");
-        let (path, cookies) = (format!("/logs{WHOAMI}"), browser.cookie_header());
+        let path = format!("/logs{WHOAMI}");
+        let cookies = browser.cookie_header();
         self.server.larch.request_until(&path, &[("cookie", &cookies)], |answer| answer.status == status);
     }
 }
@@ -70,8 +71,8 @@ impl Browser<'_> {
     }
 
     fn send(&mut self, method: &str, url: &str, headers: &[(&str, &str)]) -> HttpResponse {
-        let (path, cookies) =
-            (url.strip_prefix("https://logs.example.com").expect("Larch"), self.cookie_header());
+        let path = url.strip_prefix("https://logs.example.com").expect("Larch");
+        let cookies = self.cookie_header();
         let answer =
             self.site.server.larch.request(method, path, &[headers, &[("cookie", &cookies)]].concat(), "");
         for cookie in answer.head.lines().filter_map(|line| line.strip_prefix("set-cookie: ")) {
@@ -100,7 +101,8 @@ fn location(answer: &HttpResponse) -> &str {
 #[test]
 fn a_person_logs_in_lands_on_the_page_and_logs_out() {
     let site = Site::start();
-    let (mut browser, page) = (site.browser(), format!("{PUBLIC}/loki/api/v1/labels?since=1h&a=b"));
+    let mut browser = site.browser();
+    let page = format!("{PUBLIC}/loki/api/v1/labels?since=1h&a=b");
     check(&browser.whoami(), 401, "no credential");
     let login = browser.open("none", &page);
     let provider = browser.open("none", location(&login));
@@ -114,7 +116,8 @@ fn a_person_logs_in_lands_on_the_page_and_logs_out() {
     assert_eq!((&me["credential"], &me["groups"]), (&json!("login"), &json!(["developers"])));
     assert_eq!(me["can_log_out"], true);
 
-    let (mut thief, logout) = (browser.clone(), format!("{PUBLIC}/logout"));
+    let mut thief = browser.clone();
+    let logout = format!("{PUBLIC}/logout");
     check(&browser.send("POST", &logout, &[("sec-fetch-site", "cross-site")]), 403, "other sites");
     check(&browser.open("none", &logout), 405, "");
     check(&browser.send("POST", &logout, &[("sec-fetch-site", "same-origin")]), 200, "logged out");
@@ -125,13 +128,15 @@ fn a_person_logs_in_lands_on_the_page_and_logs_out() {
 #[test]
 fn a_callback_counts_only_for_its_own_login_and_only_once() {
     let site = Site::start();
-    let (mut victim, mut attacker) = (site.browser(), site.browser());
+    let mut victim = site.browser();
+    let mut attacker = site.browser();
     let foreign = attacker.authorize("none", "/", &json!({}));
     check(&victim.open("cross-site", &foreign), 400, "has not begun a login");
     let own = victim.authorize("none", "/", &json!({}));
     check(&victim.open("cross-site", &foreign), 400, "another login");
     let (path, own_parameters) = own.split_once('?').expect("a query");
-    let (own_parameters, foreign_parameters) = (form(own_parameters), form(&foreign[path.len() + 1..]));
+    let own_parameters = form(own_parameters);
+    let foreign_parameters = form(&foreign[path.len() + 1..]);
     let state = &own_parameters["state"];
     check(
         &victim.open("cross-site", &format!("{path}?code={}", own_parameters["code"])),
@@ -186,7 +191,8 @@ fn the_id_token_is_checked_and_is_no_bearer_token() {
     site.issuer.books.lock().user_info = Value::Null;
     check(&site.logged_in(&json!({"tenant": null})).whoami(), 200, "ann@example.com");
 
-    let (mut browser, tenants) = (site.browser(), vec!["a-tenant"; 400]);
+    let mut browser = site.browser();
+    let tenants = vec!["a-tenant"; 400];
     let back = browser.authorize("none", "/", &json!({"tenant": tenants}));
     check(&browser.open("cross-site", &back), 403, "than a cookie can hold");
 }
@@ -194,7 +200,8 @@ fn the_id_token_is_checked_and_is_no_bearer_token() {
 #[test]
 fn a_cookie_needs_an_accepted_secret_and_a_refusal_does_not_loop() {
     let site = Site::start();
-    let (mut old, page) = (site.logged_in(&json!({})), format!("{PUBLIC}{WHOAMI}"));
+    let mut old = site.logged_in(&json!({}));
+    let page = format!("{PUBLIC}{WHOAMI}");
     let mut tampered = old.clone();
     let value = tampered.cookies.get_mut(LOGIN).expect("the cookie");
     *value = format!("{}{}", &value[4..8], &value[4..]);
@@ -238,7 +245,8 @@ fn links_and_forged_hosts_cannot_choose_where_a_login_leads() {
 #[test]
 fn a_login_outlasts_an_outage_of_the_provider() {
     let site = Site::start();
-    let (mut early, mut late) = (site.logged_in(&json!({})), site.browser());
+    let mut early = site.logged_in(&json!({}));
+    let mut late = site.browser();
     let back = late.authorize("none", "/", &json!({}));
     site.issuer.books.lock().is_down = true;
     check(&late.open("cross-site", &back), 502, "Try again");

@@ -329,7 +329,8 @@ fn form_parameters_cannot_override_a_policy() {
     let key =
         create_key(&larch, json!({"tenants": ["shop"], "roles": ["read"], "selectors": [r#"{env="dev"}"#]}));
     push_both(&larch, "shop");
-    let (wide, narrow) = (r#"shop:{app="shop"}"#, r#"shop:{env="dev"}"#);
+    let wide = r#"shop:{app="shop"}"#;
+    let narrow = r#"shop:{env="dev"}"#;
     let names = ["X-Prom-Label-Policy", "x-prom-label-policy", "policy", "extra_filters", "X-Scope-OrgID"];
     let target = with_query(RANGE, names.map(|name| (name, wide)).into_iter().chain([("query", ALL)]));
     let (_, form) = target.split_once('?').expect("parameters");

@@ -63,7 +63,8 @@ fn usage_equals_a_direct_count_after_clean_restarts_with_three_copies() {
             let mut add = |figure: &str, bytes: u64| {
                 *count.entry(((*service).to_owned(), name.clone(), figure.to_owned())).or_default() += bytes;
             };
-            let (good, long) = (format!("round {round} through {}", larch.name), "x".repeat(101));
+            let good = format!("round {round} through {}", larch.name);
+            let long = "x".repeat(101);
             let larch = cluster.node(larch.name);
             for (line, status, figure) in
                 [(&*good, 204, "stored"), ("debug", 204, "rule:no-debug"), (&*long, 400, "line_too_long")]
@@ -103,7 +104,8 @@ fn usage_equals_a_direct_count_after_clean_restarts_with_three_copies() {
 
 #[test]
 fn larchctl_shows_usage_that_was_restored() {
-    let (old, new) = (tempfile::tempdir().expect("a folder"), tempfile::tempdir().expect("a folder"));
+    let old = tempfile::tempdir().expect("a folder");
+    let new = tempfile::tempdir().expect("a folder");
     let larchctl = |arguments: &str| {
         let output = binary("larchctl").args(arguments.split(' ')).output().expect("larchctl runs");
         (output.status.code(), String::from_utf8_lossy(&output.stdout).into_owned())

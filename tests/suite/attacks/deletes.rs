@@ -59,7 +59,8 @@ fn wait_for_removal(larch: &ServerProcess, tenant: &str) {
 
 /// Sends queries, disconnects when they run, and waits until they have stopped.
 fn abandon(larch: &ServerProcess, path: &str, query: &str, count: usize) {
-    let (before, mut clients) = (larch.cpu_time(), Vec::new());
+    let before = larch.cpu_time();
+    let mut clients = Vec::new();
     for number in 0..count {
         let target = with_query(path, [("query", query), ("limit", &(100 + number).to_string())]);
         let mut connection = open(larch.address(), DEADLINE).expect("a connection");

@@ -81,7 +81,8 @@ fn withstand_with(
     descriptors: Option<u64>,
     attack: impl FnOnce(&mut ServerProcess, Scale),
 ) {
-    let (scale, settings) = (Scale::of_environment(), format!("{SETTINGS}{settings}"));
+    let scale = Scale::of_environment();
+    let settings = format!("{SETTINGS}{settings}");
     let folder = tempfile::tempdir().expect("a folder");
     let start = || {
         let command = with_limits(with_config(binary("larch"), folder.path(), &settings), descriptors);

@@ -32,7 +32,8 @@ pub(crate) struct Neighbor {
 impl Neighbor {
     #[expect(clippy::disallowed_methods, reason = "it runs next to the attack, and `stop` waits for it")]
     pub(crate) fn start(larch: &ServerProcess) -> Self {
-        let (address, stop) = (larch.address(), Arc::new(AtomicBool::new(false)));
+        let address = larch.address();
+        let stop = Arc::new(AtomicBool::new(false));
         let stopped = Arc::clone(&stop);
         let client = std::thread::spawn(move || query_until(address, &stopped));
         Self { stop, client }
@@ -97,7 +98,8 @@ fn evaluated_at(states: &str) -> Option<Value> {
 fn query_until(address: SocketAddr, stop: &AtomicBool) -> Duration {
     let mut client = Client::new(address);
     let mut slowest = Duration::ZERO;
-    let (mut evaluation, mut evaluation_seen) = (None, Instant::now());
+    let mut evaluation = None;
+    let mut evaluation_seen = Instant::now();
     let targets = [
         ("/loki/api/v1/query_range", r#"{app="small"} |= "row""#),
         ("/loki/api/v1/query", r#"sum(count_over_time({app="small"} | logfmt | n != "" [5m]))"#),
@@ -126,7 +128,8 @@ fn query_until(address: SocketAddr, stop: &AtomicBool) -> Duration {
         let latest = evaluated_at(&client.get(STATES, &TENANT).expect("the states of rules").body);
         slowest = slowest.max(evaluation_seen.elapsed().saturating_sub(INTERVAL));
         if latest.is_some() && latest != evaluation {
-            (evaluation, evaluation_seen) = (latest, Instant::now());
+            evaluation = latest;
+            evaluation_seen = Instant::now();
         }
         if stop.load(Ordering::Relaxed) && round >= targets.len() {
             return slowest;

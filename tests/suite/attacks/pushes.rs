@@ -24,7 +24,8 @@ fn decompression_bomb() {
 #[test]
 fn invented_policies() {
     withstand("invented policies", None, |larch, scale| {
-        let (mut client, policy) = (larch.client(), "p".repeat(8 << 10));
+        let mut client = larch.client();
+        let policy = "p".repeat(8 << 10);
         let many = streams((0..scale.pick(6_000, 250_000)).map(|number| format!(r#""a":"{number}""#)));
         let answer = push(&mut client, &[("x-loki-ingestion-policy", &policy)], many.as_bytes());
         assert!(answer.body.contains("maximum active stream limit exceeded"), "{answer:?}");
@@ -42,7 +43,8 @@ fn invented_policies() {
 #[test]
 fn large_labels_of_internal_streams() {
     withstand("large labels of internal streams", None, |larch, scale| {
-        let (mut client, value) = (larch.client(), "x".repeat(1_000_000));
+        let mut client = larch.client();
+        let value = "x".repeat(1_000_000);
         let mut statuses = Vec::new();
         for number in 0..scale.pick(3, 1_800) {
             let body = streams([format!(r#""__pattern__":"{number}","app":"a","large":"{value}""#)]);
@@ -59,7 +61,9 @@ fn large_labels_of_internal_streams() {
 #[test]
 fn many_streams_with_long_labels() {
     withstand("many streams with long labels", None, |larch, scale| {
-        let (mut client, name, value) = (larch.client(), "n".repeat(1_000), "v".repeat(2_048));
+        let mut client = larch.client();
+        let name = "n".repeat(1_000);
+        let value = "v".repeat(2_048);
         let labels = |stream: usize| {
             let long: Vec<String> = (0..14).map(|n| format!(r#""{name}_{stream}_{n}":"{value}""#)).collect();
             format!(r#""app":"a",{}"#, long.join(","))
@@ -102,7 +106,8 @@ fn small_bodies_with_many_rows() {
         let body = gzip(format!(r#"{{"streams":[{{"stream":{{"a":"b"}},"values":[{rows}]}}]}}"#).as_bytes());
         std::thread::scope(|scope| {
             for _ in 0..scale.pick(8, 40) {
-                let (mut client, body) = (larch.client(), &body);
+                let mut client = larch.client();
+                let body = &body;
                 scope.spawn(move || {
                     let status = push(&mut client, &[("content-encoding", "gzip")], body).status;
                     assert!(matches!(status, 400 | 503), "{status}");
@@ -118,7 +123,8 @@ fn padded_bodies_under_a_tail() {
     withstand("padded bodies under a tail", None, |larch, scale| {
         let target = with_query("/loki/api/v1/tail", [("query", r#"{app="a"}"#)]);
         let mut tail = Socket::open(larch.address(), &target, &[TENANT]);
-        let (mut client, padding) = (larch.client(), " ".repeat(scale.pick(4, 15) << 20));
+        let mut client = larch.client();
+        let padding = " ".repeat(scale.pick(4, 15) << 20);
         let mut push_padded = |count: usize| {
             for _ in 0..count {
                 let body = streams([r#""app":"a""#.to_owned()]) + &padding;
@@ -127,7 +133,8 @@ fn padded_bodies_under_a_tail() {
         };
         push_padded(10);
         tail.rows(10);
-        let (before, count) = (larch.peak_memory(), scale.pick(50, 200));
+        let before = larch.peak_memory();
+        let count = scale.pick(50, 200);
         push_padded(count);
         let grown = larch.peak_memory().saturating_sub(before);
         assert!(grown < (count * padding.len() / 2) as u64, "the server keeps {} MiB", grown >> 20);

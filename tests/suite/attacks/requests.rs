@@ -69,7 +69,8 @@ fn selectors_in_every_piece() {
 #[test]
 fn many_target_labels() {
     withstand("many target labels", None, |larch, scale| {
-        let (query, names) = (percent_encode(r#"{app="a"}"#), "a,".repeat(scale.pick(2_000, 3_000_000)));
+        let query = percent_encode(r#"{app="a"}"#);
+        let names = "a,".repeat(scale.pick(2_000, 3_000_000));
         let answer = post(larch, "/loki/api/v1/index/volume", &format!("query={query}&targetLabels={names}"));
         assert_eq!((answer.status, answer.body.as_str()), (400, "targetLabels has more than 1000 names"));
     });

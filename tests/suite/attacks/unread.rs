@@ -23,7 +23,8 @@ fn unread_responses() {
             (0..scale.pick(2, 40)).map(|number| send_query(larch, "large", number, 50_000)).collect();
         assert!(!unread.iter().any(is_successful));
         // Responses of 50 MB, one after the other. Only their sum exceeds a limit.
-        let (queries, mut successes) = (scale.pick(12, 40), 0);
+        let queries = scale.pick(12, 40);
+        let mut successes = 0;
         for number in 0..queries {
             let connection = send_query(larch, "large", number, 10_000);
             successes += usize::from(is_successful(&connection));
@@ -69,7 +70,8 @@ fn is_successful(connection: &TcpStream) -> bool {
 #[test]
 fn unread_tails() {
     withstand("unread tails", None, |larch, scale| {
-        let (tenants, batches) = (scale.pick(4, 20), scale.pick(4, 20));
+        let tenants = scale.pick(4, 20);
+        let batches = scale.pick(4, 20);
         let mut tails = Vec::new();
         for tenant in 0..tenants {
             for _ in 0..10 {

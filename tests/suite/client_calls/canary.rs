@@ -45,7 +45,9 @@ fn ten_seconds_without_a_missing_line() {
     let server = server();
     let target = with_query("/loki/api/v1/tail", [("query", SELECTOR)]);
     let mut socket = Socket::open(server.larch.address(), &target, &[TENANT]);
-    let (mut written, mut followed, mut in_order) = (Vec::new(), BTreeMap::new(), Vec::new());
+    let mut written = Vec::new();
+    let mut followed = BTreeMap::new();
+    let mut in_order = Vec::new();
     let mut pings = 0;
     while pings < PINGS || followed.len() < written.len() {
         if pings < PINGS {
@@ -75,7 +77,8 @@ fn ten_seconds_without_a_missing_line() {
     assert!(in_order.is_sorted(), "{in_order:?}");
 
     // Confirm: query the lines with RFC 3339 timestamps.
-    let (start, end) = (written[0], written[written.len() - 1] + 1);
+    let start = written[0];
+    let end = written[written.len() - 1] + 1;
     let [first, last] = [start, end].map(|nanos| larch_types::Timestamp::from_nanos(nanos).to_string());
     let parameters = [("start", first.as_str()), ("end", &last), ("query", SELECTOR), ("limit", "1000")];
     let mut found = BTreeMap::new();
@@ -94,7 +97,8 @@ fn ten_seconds_without_a_missing_line() {
     assert_eq!(result[0]["value"][1], written.len().to_string());
 
     // Spot check: one old line.
-    let (spot, until) = (written[7].to_string(), (written[7] + 1).to_string());
+    let spot = written[7].to_string();
+    let until = (written[7] + 1).to_string();
     let parameters = [("start", spot.as_str()), ("end", &until), ("query", SELECTOR), ("limit", "1000")];
     let result = server.result("/loki/api/v1/query_range", &parameters);
     assert_eq!(result[0]["values"].as_array().map(Vec::len), Some(1), "{result}");

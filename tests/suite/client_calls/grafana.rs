@@ -180,8 +180,10 @@ fn context_of_a_line_is_complete() {
     // The request has the labels of the stream and the exact time of the line.
     let at = before(now, 5);
     let selector = r#"{app="shop", env="prod", service_name="shop"}"#;
-    let (two_hours, row) = (7200 * 1_000_000_000, at.to_string());
-    let (earliest, latest) = ((at - two_hours).to_string(), (at + two_hours).to_string());
+    let two_hours = 7200 * 1_000_000_000;
+    let row = at.to_string();
+    let earliest = (at - two_hours).to_string();
+    let latest = (at + two_hours).to_string();
     let lines = |parameters: &[(&str, &str)]| {
         let result = server.result(QUERY_RANGE, parameters);
         let mut lines = Vec::new();

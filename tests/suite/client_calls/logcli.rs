@@ -41,7 +41,8 @@ type PrintedLine = (i64, String, Value);
 /// Requests batches like logcli with `--limit` above `--batch`: each batch starts at the last line of the
 /// previous one.
 fn print_all(server: &TestServer, now: Timestamp, direction: &str) -> Vec<String> {
-    let (mut start, mut end) = (before(now, 3600), before(now, 0));
+    let mut start = before(now, 3600);
+    let mut end = before(now, 0);
     let mut printed: Vec<PrintedLine> = Vec::new();
     loop {
         let limit = BATCH.to_string();
@@ -99,7 +100,8 @@ fn batches_print_every_row_once() {
 #[test]
 fn responses_match_the_types_of_logcli() {
     let (server, now, _) = with_rows();
-    let (start, end) = (before(now, 3600).to_string(), before(now, 0).to_string());
+    let start = before(now, 3600).to_string();
+    let end = before(now, 0).to_string();
     let range = [("start", start.as_str()), ("end", end.as_str())];
     let with = |more: &[(&'static str, &'static str)]| [&range[..], more].concat();
     let path = |name: &str| format!("{API}/{name}");
@@ -159,7 +161,8 @@ fn responses_match_the_types_of_logcli() {
 #[test]
 fn statistics_are_complete() {
     let (server, now, _) = with_rows();
-    let (start, end) = (before(now, 3600).to_string(), before(now, 0).to_string());
+    let start = before(now, 3600).to_string();
+    let end = before(now, 0).to_string();
     let range = [("start", start.as_str()), ("end", end.as_str()), ("query", QUERY)];
     let answer = server.json(&format!("{API}/query_range"), &range);
     let stats = &answer["data"]["stats"];

@@ -22,7 +22,8 @@ limits_config:
 );
 
 fn check_queries(cluster: &Cluster) {
-    let (queries, rows) = (RecordedQueries::read(), recorded_rows());
+    let queries = RecordedQueries::read();
+    let rows = recorded_rows();
     let mut clients = cluster.clients();
     let count = clients.len();
     for (number, client) in clients.iter_mut().enumerate() {

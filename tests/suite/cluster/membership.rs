@@ -90,7 +90,8 @@ fn a_tail_works_through_every_process() {
 #[test]
 fn an_operator_forgets_an_ingester_without_replicas() {
     let mut cluster = Cluster::start(&[GATEWAY, INGESTERS[0], INGESTERS[1]], "query_range: {max_retries: 1}");
-    let (lost, address) = (cluster.ingester_id("b"), cluster.node("gateway").address().to_string());
+    let lost = cluster.ingester_id("b");
+    let address = cluster.node("gateway").address().to_string();
     let refused =
         larchctl(&["ring", "forget", "--addr", &address, &lost]).expect_err("a running ingester stays");
     assert!(refused.contains("the ingester is running"), "{refused}");

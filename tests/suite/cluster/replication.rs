@@ -120,7 +120,8 @@ fn an_ingester_crashes_while_the_store_is_away() {
 fn the_loss_of_two_zones_needs_an_operator() {
     let (mut cluster, load) = start("10m");
     load.during(|| load.wait_for_queries(20));
-    let (lost, address) = (cluster.ingester_id("a"), cluster.node("gateway").address().to_string());
+    let lost = cluster.ingester_id("a");
+    let address = cluster.node("gateway").address().to_string();
     cluster.kill("a");
     cluster.kill("b");
     let count = load.count(0);

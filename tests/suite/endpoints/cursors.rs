@@ -30,7 +30,8 @@ impl TestServer {
 
     /// The rows of all pages after the cursor.
     fn read_pages(&self, tenant: &str, parameters: &str, cursor: &str) -> Vec<Value> {
-        let (mut rows, mut cursor) = (Vec::new(), cursor.to_owned());
+        let mut rows = Vec::new();
+        let mut cursor = cursor.to_owned();
         loop {
             let page = self.data(tenant, &format!("{ROWS}?{parameters}&cursor={cursor}"));
             rows.extend_from_slice(list(&page["rows"]));
@@ -64,7 +65,8 @@ fn a_page_lists_streams_and_rows() {
     let streams = r#"[{"app":"shop","env":"prod","service_name":"shop"},{"app":"pay","env":"dev","service_name":"pay"}]"#;
     let first = r#"{"stream":0,"time":"@-480","line":"level=info order=19 took=7ms","metadata":{"detected_level":"info"},"parsed":{"took":"7ms"}"#;
     let second = r#"{"stream":1,"time":"@-300","line":"{\"user\":{\"id\":7},\"ok\":true,\"size\":\"12MB\"}","metadata":{"detected_level":"unknown","trace_id":"abc"}"#;
-    let (one, two) = (cursors[0], cursors[1]);
+    let one = cursors[0];
+    let two = cursors[1];
     let rows = format!(r#"[{first},"cursor":"{one}"}},{second},"cursor":"{two}"}}]"#);
     let body = |data: &str| format!("{{\"status\":\"success\",\"data\":{{{data},\"stats\":{{}}}}}}\n");
     server.check(&[
@@ -85,7 +87,8 @@ fn pages_through_one_timestamp_across_retries_flushes_and_restarts() {
     lines.chunks(7000).for_each(|push| server.push_lines("acme", "burst", push));
     // The limit is lowered to 5000.
     let parameters = r#"query={app="burst"}&start=@-600&limit=100000"#;
-    let (mut rows, mut cursor) = (Vec::new(), String::new());
+    let mut rows = Vec::new();
+    let mut cursor = String::new();
     for number in 0..4 {
         let page = server.data("acme", &format!("{ROWS}?{parameters}&direction=forward&cursor={cursor}"));
         rows.extend_from_slice(list(&page["rows"]));

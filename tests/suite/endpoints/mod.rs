@@ -126,7 +126,8 @@ impl TestServer {
         let is_text_error = case.content_type == TEXT && answer.status >= 400;
         let body = without_statistics(&answer.body);
         if (answer.status, content_type) != (case.status, case.content_type) {
-            let (status, wanted) = (case.status, case.content_type);
+            let status = case.status;
+            let wanted = case.content_type;
             return Some(format!("{} {content_type}, not {status} {wanted}: {body}", answer.status));
         }
         if is_text_error && answer.header("x-content-type-options") != Some("nosniff") {

@@ -63,7 +63,8 @@ fn commands_of(page: &str) -> Vec<String> {
     let block = Regex::new(r"(?ms)^ *```(\w*)\n(.*?)^ *```$").expect("a pattern");
     let mut commands = Vec::new();
     for found in block.captures_iter(page) {
-        let (language, text) = (&found[1], &found[2]);
+        let language = &found[1];
+        let text = &found[2];
         let program = text.split_whitespace().next().unwrap_or_default();
         let is_script = matches!(program, "curl" | "larch" | "larchctl") || OTHER_PROGRAMS.contains(&program);
         if matches!(language, "bash" | "sh" | "shell") || (language.is_empty() && is_script) {

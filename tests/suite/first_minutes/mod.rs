@@ -83,7 +83,8 @@ fn repository() -> &'static Path {
 
 /// The files with this extension in a folder of the repository and below, sorted.
 fn files_below(folder: &str, extension: &str) -> Vec<PathBuf> {
-    let (mut files, mut folders) = (Vec::new(), vec![repository().join(folder)]);
+    let mut files = Vec::new();
+    let mut folders = vec![repository().join(folder)];
     while let Some(folder) = folders.pop() {
         for entry in std::fs::read_dir(folder).expect("a folder") {
             let path = entry.expect("an entry").path();

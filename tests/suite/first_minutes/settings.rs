@@ -36,8 +36,8 @@ fn fields_read() -> BTreeMap<String, BTreeSet<String>> {
     let no_code = pattern(r#"(?ms)^#\[cfg\(test\)\]\nmod \w+ \{.*|^ *//[^\n]*|"[\w.]+""#);
     let validation =
         pattern(r"(?ms)^    (pub\S* )?fn (check|files)\w*\(.*?^    \}$|^(pub\S* )?fn check.*?^\}$");
-    let (access, destructuring) =
-        (pattern(r"\.([a-z][a-z0-9_]*)(\(?)"), pattern(r"let [A-Z]\w* \{([^}]*)\} ="));
+    let access = pattern(r"\.([a-z][a-z0-9_]*)(\(?)");
+    let destructuring = pattern(r"let [A-Z]\w* \{([^}]*)\} =");
     let mut read: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     for file in [files_below("crates", "rs"), files_below("services", "rs")].concat() {
         let name = file.strip_prefix(repository()).expect("a source").display().to_string();
@@ -63,7 +63,8 @@ fn fields_read() -> BTreeMap<String, BTreeSet<String>> {
 fn all_paths() -> Vec<String> {
     let output = binary("larch").env_clear().args(["-verify-config", "-print-config-stderr"]).output();
     let yaml = String::from_utf8(output.expect("larch starts").stderr).expect("text");
-    let (mut paths, mut keys) = (Vec::new(), Vec::new());
+    let mut paths = Vec::new();
+    let mut keys = Vec::new();
     for found in Regex::new(r"(?m)^( *)(\w+):").expect("a pattern").captures_iter(&yaml) {
         keys.truncate(found[1].len() / 2);
         keys.push(found[2].to_owned());
@@ -82,7 +83,8 @@ fn each_setting_is_read_or_listed_as_having_no_effect() {
     let listed = binary("larch").arg("-list-ignored-settings").output().expect("larch starts").stdout;
     let listed = String::from_utf8(listed).expect("text");
     let ignored: Vec<&str> = listed.lines().filter_map(|line| Some(line.split_once(": ")?.0)).collect();
-    let (paths, read) = (all_paths(), fields_read());
+    let paths = all_paths();
+    let read = fields_read();
     assert!(paths.len() > 500, "{paths:?}");
     for path in READ_BY_PATH {
         assert!(paths.iter().any(|known| known == path), "{path} does not exist");

@@ -140,7 +140,8 @@ fn deep_bodies(trial: &mut Trial) {
     };
     let within =
         |before: &str, deep: Vec<u8>, after: &str| [before.as_bytes(), &deep, after.as_bytes()].concat();
-    let (lists, objects) = (nested("[", "", "]"), nested("{\"a\":", "1", "}"));
+    let lists = nested("[", "", "]");
+    let objects = nested("{\"a\":", "1", "}");
     for endpoint in [PUSH, LEGACY, OTLP] {
         for deep in [&lists, &objects] {
             let bodies = [

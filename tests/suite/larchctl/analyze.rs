@@ -216,7 +216,8 @@ fn users_name_their_fields_and_messages() {
 
 #[test]
 fn reads_compressed_files_and_exports() {
-    let (events, folder) = (generate(), tempfile::tempdir().unwrap());
+    let events = generate();
+    let folder = tempfile::tempdir().unwrap();
     let exported = |(time, line): &(i64, String)| {
         let record = json!({"timestamp": time.to_string(), "labels": {"app": "shop"}, "line": line});
         format!("{record}\n")
@@ -244,7 +245,8 @@ fn reads_compressed_files_and_exports() {
 
 #[test]
 fn reads_from_larch_and_loki() {
-    let (events, larch) = (generate(), Larch::with_settings("max_entries_limit_per_query: 500", ""));
+    let events = generate();
+    let larch = Larch::with_settings("max_entries_limit_per_query: 500", "");
     larch.push(json!({"app": "shop"}), lines(&events, Event::nested));
     larch.push(json!({"app": "other"}), lines(&events[..10], Event::nested));
     for address in [larch.address(), Proxy::like_loki(larch.address()).address] {

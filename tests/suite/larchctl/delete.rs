@@ -17,7 +17,8 @@ fn create<'a>(query: &'a str, range: &[&'a str], flags: &[&'a str]) -> Vec<&'a s
 
 /// The lines that a query of the shop returns, an hour around [`DAY`] included.
 fn stored_lines(larch: &Larch) -> Vec<String> {
-    let (start, end) = ((START - HOUR).to_string(), (START + 25 * HOUR).to_string());
+    let start = (START - HOUR).to_string();
+    let end = (START + 25 * HOUR).to_string();
     let parameters = [("query", r#"{app="shop"}"#), ("start", &start), ("end", &end)];
     let target = larch_client::with_query("/loki/api/v1/query_range", parameters);
     let answer: Value =

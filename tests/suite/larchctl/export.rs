@@ -45,7 +45,8 @@ fn export(address: SocketAddr, file: &Path, flags: &[&str]) -> Command {
 
 #[track_caller]
 fn check_content(file: &Path, count: i64) {
-    let (mut text, bytes) = (String::new(), std::fs::read(file).expect("the file"));
+    let mut text = String::new();
+    let bytes = std::fs::read(file).expect("the file");
     let mut reader: Box<dyn Read> = match file.extension().and_then(|ending| ending.to_str()) {
         Some("zst") => Box::new(zstd::Decoder::new(&bytes[..]).expect("a decoder")),
         Some("gz") => Box::new(flate2::read::MultiGzDecoder::new(&bytes[..])),
@@ -118,7 +119,8 @@ fn an_export_continues_in_the_middle_of_a_part() {
         let file = larch.folder.path().join("shop.jsonl");
         std::fs::write(&file, "an older export").expect("a file");
         let is_broken = Arc::new(AtomicBool::new(true));
-        let (watched, breaks) = (file.clone(), Arc::clone(&is_broken));
+        let watched = file.clone();
+        let breaks = Arc::clone(&is_broken);
         let address = rewriting(larch.address(), hides_larch, move |_, body| {
             if breaks.load(Ordering::SeqCst) && !saved_parts(&watched).is_empty() {
                 *body = json!("broken");
@@ -148,7 +150,8 @@ fn an_export_continues_in_the_middle_of_a_part() {
 
 #[test]
 fn an_export_shows_its_progress_and_can_be_pushed() {
-    let (larch, other) = (fill(3000), Larch::start());
+    let larch = fill(3000);
+    let other = Larch::start();
     let file = larch.folder.path().join("shop.jsonl.gz");
     let (code, screen) = run_on_terminal(export(larch.address(), &file, &[]), "");
     assert!(code == Some(0) && screen.contains('░') && screen.contains("Exported 3,000 lines"), "{screen}");

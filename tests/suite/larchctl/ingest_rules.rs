@@ -76,7 +76,8 @@ fn search_files(path: &Path) -> bool {
 
 /// Sends the secrets through every input. Each stores one row.
 fn push_valid(larch: &ServerProcess, grpc: SocketAddr) {
-    let (mut client, time) = (larch.client(), START.to_string());
+    let mut client = larch.client();
+    let time = START.to_string();
     let metadata = json!({"db.password": "okapi9", "peer": "198.51.100.77"});
     let labels = json!({"app": EMAIL, "owner": EMAIL, "pod": "198.51.100.77"});
     let values = json!([[time, LINE, metadata], [time, format!("ping {LINE}")]]);
@@ -104,7 +105,8 @@ fn push_valid(larch: &ServerProcess, grpc: SocketAddr) {
 
 /// The errors of these pushes would quote the secrets.
 fn push_invalid(larch: &ServerProcess, grpc: SocketAddr) {
-    let (mut client, time) = (larch.client(), START.to_string());
+    let mut client = larch.client();
+    let time = START.to_string();
     let stream = |labels: String, time: &str| json!({"labels": labels, "entries": [[time, LINE]]});
     for stream in [
         stream(format!("{{a={EMAIL}}}"), &time),
@@ -129,7 +131,8 @@ fn push_invalid(larch: &ServerProcess, grpc: SocketAddr) {
 
 /// Returns the number of stored rows, after it has searched everything that the server shows.
 fn search_answers(larch: &ServerProcess) -> usize {
-    let (mut rows, times) = (0, [START.to_string(), (START + 1).to_string()]);
+    let mut rows = 0;
+    let times = [START.to_string(), (START + 1).to_string()];
     for selector in [r#"{service_name=~".+"}"#, r#"{input="import"}"#] {
         let get = |path: &str, name: &str| {
             let answer =
@@ -158,7 +161,8 @@ fn search_answers(larch: &ServerProcess) -> usize {
 #[test]
 fn planted_secrets_reach_no_file_log_or_answer() {
     let folder = tempfile::tempdir().expect("a folder");
-    let (overrides, data) = (folder.path().join("overrides.yaml"), folder.path().join("data"));
+    let overrides = folder.path().join("overrides.yaml");
+    let data = folder.path().join("data");
     let write = |text: &str| {
         std::fs::write(folder.path().join("new"), text).expect("overrides");
         std::fs::rename(folder.path().join("new"), &overrides).expect("a rename");

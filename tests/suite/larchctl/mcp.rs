@@ -40,10 +40,8 @@ impl Agent {
             .stderr(Stdio::null())
             .spawn()
             .expect("the server follows the protocol");
-        let (requests, responses) = (
-            process.stdin.take(),
-            BufReader::new(process.stdout.take().expect("the server follows the protocol")),
-        );
+        let requests = process.stdin.take();
+        let responses = BufReader::new(process.stdout.take().expect("the server follows the protocol"));
         let mut agent = Self { process, requests, responses, last_id: 0, transcript: String::new() };
         let client = json!({"name": "test", "version": "1"});
         let hello = json!({"protocolVersion": "2025-06-18", "capabilities": {}, "clientInfo": client});
@@ -77,10 +75,8 @@ impl Agent {
 
     pub(crate) fn call(&mut self, tool: &str, arguments: Value) -> Answer {
         let result = &self.request("tools/call", json!({"name": tool, "arguments": arguments}))["result"];
-        let (text, is_error) = (
-            result["content"][0]["text"].as_str().expect("the server follows the protocol").to_owned(),
-            result["isError"] == true,
-        );
+        let text = result["content"][0]["text"].as_str().expect("the server follows the protocol").to_owned();
+        let is_error = result["isError"] == true;
         self.transcript
             .push_str(&format!("> {tool} {arguments}\n{}{text}\n\n", if is_error { "ERROR " } else { "" }));
         Answer { text, is_error }
@@ -260,8 +256,8 @@ fn short_pages_return_each_line_of_the_first_range_once() {
         SystemTime::now().duration_since(UNIX_EPOCH).expect("the server follows the protocol").as_nanos()
             as i64
     };
-    let (earlier, lines) =
-        (now() - 60 * SECOND, Vec::from_iter((0..130).map(|n| format!("{n:03} {:<<9000}", ""))));
+    let earlier = now() - 60 * SECOND;
+    let lines = Vec::from_iter((0..130).map(|n| format!("{n:03} {:<<9000}", "")));
     for (number, address) in both_addresses(&larch).into_iter().enumerate() {
         let labels = json!({"run": number.to_string()});
         larch.push(labels.clone(), lines.iter().zip(0..).map(|(line, n)| (earlier + n / 50, line.clone())));

@@ -53,7 +53,8 @@ impl Proxy {
 
 /// Forwards one request, or a websocket.
 fn forward(mut client: &TcpStream, server: SocketAddr, hides_larch: bool) -> io::Result<()> {
-    let (mut reader, mut head) = (BufReader::new(client), String::new());
+    let mut reader = BufReader::new(client);
+    let mut head = String::new();
     while !head.ends_with("\r\n\r\n") && reader.read_line(&mut head)? > 0 {}
     if hides_larch && head.split(' ').nth(1).is_some_and(|path| path.starts_with("/larch/")) {
         client.write_all(NOT_FOUND.as_bytes())?;

@@ -44,7 +44,8 @@ impl Terminal {
             .spawn()
             .expect("it starts");
         let (sender, screen) = sync_channel(1000);
-        let (mut output, mut buffer) = (keyboard.try_clone().expect("a second handle"), [0; 4096]);
+        let mut output = keyboard.try_clone().expect("a second handle");
+        let mut buffer = [0; 4096];
         std::thread::spawn(move || {
             // Reading fails when the command has closed its end.
             while let Ok(length @ 1..) = output.read(&mut buffer)

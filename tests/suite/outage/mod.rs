@@ -117,7 +117,8 @@ limits_config: {{ingestion_rate_mb: 1000, ingestion_burst_size_mb: 1000, per_str
         let mut found: BTreeMap<String, usize> = BTreeMap::new();
         for first in (0..self.pushes).step_by(QUERY_EVERY) {
             let at = |push: usize| self.begin.plus(Span::from_millis(push as i64)).nanos().to_string();
-            let (start, end) = (at(first), at(first + QUERY_EVERY));
+            let start = at(first);
+            let end = at(first + QUERY_EVERY);
             let limit = (QUERY_EVERY * ROWS).to_string();
             let parameters =
                 [("query", r#"{app="outage"}"#), ("start", &start), ("end", &end), ("limit", &limit)];

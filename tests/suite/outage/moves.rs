@@ -65,7 +65,8 @@ fn fill_local_store(folder: &Path) {
     }
     assert_eq!(call(&larch, "a", "POST", RULES, GROUP).status, 202);
     assert_eq!(call(&larch, "a", "POST", "/flush/all", "").status, 204);
-    let (start, end) = ("2026-01-01T00:00:00Z", now().to_string());
+    let start = "2026-01-01T00:00:00Z";
+    let end = now().to_string();
     let delete = [("query", r#"{app="a"} |= "secret""#), ("start", start), ("end", end.as_str())];
     let deleted = call(&larch, "a", "POST", &with_query("/loki/api/v1/delete", delete), "");
     assert_eq!(deleted.status, 204, "{deleted:?}");
@@ -75,8 +76,10 @@ fn fill_local_store(folder: &Path) {
 
 #[test]
 fn a_disk_takes_its_data_to_a_bucket() {
-    let (server, folder) = (StoreServer::start(), tempfile::tempdir().expect("a folder"));
-    let (folder, in_bucket) = (folder.path(), settings(&server.settings(), ""));
+    let server = StoreServer::start();
+    let folder = tempfile::tempdir().expect("a folder");
+    let folder = folder.path();
+    let in_bucket = settings(&server.settings(), "");
     fill_local_store(folder);
     // As on the disk of a version without the record.
     std::fs::remove_dir_all(folder.join("data/wal")).expect("the log");
@@ -108,7 +111,8 @@ fn a_disk_takes_its_data_to_a_bucket() {
 
 #[test]
 fn pushes_are_kept_and_queries_fail_during_an_upload() {
-    let (server, folder) = (StoreServer::start(), tempfile::tempdir().expect("a folder"));
+    let server = StoreServer::start();
+    let folder = tempfile::tempdir().expect("a folder");
     let folder = folder.path();
     fill_local_store(folder);
     let object = folder.join("data/chunks/a/deletes/log/0");
@@ -135,7 +139,8 @@ fn pushes_are_kept_and_queries_fail_during_an_upload() {
 
 #[test]
 fn another_prefix_is_refused_until_the_named_command_has_run() {
-    let (server, folder) = (StoreServer::start(), tempfile::tempdir().expect("a folder"));
+    let server = StoreServer::start();
+    let folder = tempfile::tempdir().expect("a folder");
     let folder = folder.path();
     let with_prefix = |prefix: &str| settings(&server.settings(), &format!("object_prefix: {prefix}"));
     let old = ready(folder, &with_prefix("old"));
@@ -159,7 +164,8 @@ fn another_prefix_is_refused_until_the_named_command_has_run() {
 
 #[test]
 fn an_ingester_that_cannot_join_shows_the_error_of_the_bucket() {
-    let (server, folder) = (StoreServer::start(), tempfile::tempdir().expect("a folder"));
+    let server = StoreServer::start();
+    let folder = tempfile::tempdir().expect("a folder");
     let folder = folder.path();
     let local = ready(folder, &settings("null", ""));
     local.get_until("/ready", |_| folder.join("data/wal/store-answered").is_file());

@@ -186,7 +186,8 @@ fn a_statement_reads_only_its_tenants() {
 
 #[test]
 fn deleted_rows_and_internal_streams_are_not_read() {
-    let (server, start) = (Server::start("compactor: {retention_enabled: true}"), hour_ago());
+    let server = Server::start("compactor: {retention_enabled: true}");
+    let start = hour_ago();
     let push = |start| {
         let internal =
             ["__pattern__", "__aggregated_metric__"].map(|name| stream(json!({name: "shop"}), "zoe", start));

@@ -69,7 +69,8 @@ fn each_format_has_all_types() {
         )
     );
     // `cargo xtask duckdb` reads these two with other programs.
-    let (arrow, parquet) = (answer("arrow", "arrow").bytes, answer("parquet", "parquet").bytes);
+    let arrow = answer("arrow", "arrow").bytes;
+    let parquet = answer("parquet", "parquet").bytes;
     assert!(arrow.starts_with(&[255; 4]) && arrow.ends_with(&[255, 255, 255, 255, 0, 0, 0, 0]), "{arrow:?}");
     assert!(parquet.starts_with(b"PAR1") && parquet.ends_with(b"PAR1"), "{parquet:?}");
 
@@ -97,7 +98,8 @@ fn parameters_narrow_the_range_and_fill_in_values() {
         (json!(Table::of(&statement, &answer).rows.concat()), range_of(&answer))
     };
     let [early, between, late] = [-30, 30, 90].map(|seconds| first.plus(Span::from_nanos(seconds * SECOND)));
-    let (start, end) = (early.to_string(), late.to_string());
+    let start = early.to_string();
+    let end = late.to_string();
     let both = [("start", start.as_str()), ("end", &end)];
 
     let (found, (from, to)) = ids("true", &[]);
@@ -174,7 +176,8 @@ fn only_json_is_limited_to_ten_thousand_rows() {
 fn a_large_scan_returns_each_row_once() {
     const ROWS: i64 = 400;
     const PADDING: usize = 10_000;
-    let (server, start) = (Server::start(NO_RATE_LIMITS), now().nanos() - SECOND);
+    let server = Server::start(NO_RATE_LIMITS);
+    let start = now().nanos() - SECOND;
     let line =
         |number| json!({"a": {"b": {"c": {"d": format!("{number:03}{}", "x".repeat(PADDING))}}}}).to_string();
     server.push("acme", &[numbered(start, (0..ROWS).step_by(2), line)]);
@@ -188,7 +191,8 @@ fn a_large_scan_returns_each_row_once() {
         let [first, last] = [start, start + nanos].map(Timestamp::from_nanos);
         format!("{select} WHERE timestamp BETWEEN '{first}' AND '{last}'")
     };
-    let (spread, burst) = (during(ROWS * 1000), during(0));
+    let spread = during(ROWS * 1000);
+    let burst = during(0);
     let mut wanted = Vec::from_iter((0..ROWS).map(|number| vec![json!(format!("{number:03}")), json!(true)]));
     let mut unsorted = server.table("acme", &spread).rows;
     unsorted.sort_by_key(|row| row[0].to_string());
@@ -212,7 +216,8 @@ fn each_process_of_a_cluster_answers() {
         node("frontend", "larch-query-frontend", "a"),
         node("gateway", "larch-index-gateway", "a"),
     ];
-    let (cluster, start) = (start_cluster(&nodes, "auth_enabled: true"), now().nanos() - SECOND);
+    let cluster = start_cluster(&nodes, "auth_enabled: true");
+    let start = now().nanos() - SECOND;
     let push = |numbers| {
         let stream = numbered(start, numbers, |number| format!("n={number} parity={}", number % 2));
         let answer = push_json(&mut cluster.node("distributor").client(), Some("acme"), &[stream]);

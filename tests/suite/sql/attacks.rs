@@ -241,7 +241,8 @@ fn all_engines_together_keep_to_their_memory() {
     // The engines grow between two measurements of the server. Without a common limit, they would reach 1 GB.
     assert!((96 * MB..2 * 192 * MB).contains(&peak), "the engines used {} MB", peak / MB);
     let names = |limit: &str| answers.iter().filter(|answer| answer.body.contains(limit)).count();
-    let (together, alone) = (names("sql.max_memory"), names("sql.max_statement_memory"));
+    let together = names("sql.max_memory");
+    let alone = names("sql.max_statement_memory");
     assert!(together > 0 && answers.iter().all(|answer| answer.status >= 400), "{answers:#?}");
     assert!(together + alone >= answers.len(), "{answers:#?}");
     check_neighbor(&server);

@@ -34,7 +34,8 @@ pub(super) fn difference(got: &[Row], wanted: &[Row]) -> Option<String> {
         rows.sort_by_cached_key(|row| json!(row).to_string());
         VecDeque::from(rows)
     });
-    let (counts, mut surplus) = ((got.len(), missing.len()), Vec::new());
+    let counts = (got.len(), missing.len());
+    let mut surplus = Vec::new();
     for row in got {
         match missing.iter().position(|other| is_same_row(row, other)) {
             Some(place) => drop(missing.remove(place)),
@@ -84,7 +85,8 @@ pub(super) fn check_none(problems: &[String]) {
 
 #[test]
 fn only_order_and_rounding_may_differ() {
-    let (a, b) = (vec![json!("a"), json!(0.3)], vec![json!("b"), json!(null)]);
+    let a = vec![json!("a"), json!(0.3)];
+    let b = vec![json!("b"), json!(null)];
     let rounded = vec![json!("a"), json!(0.1 + 0.2)];
     assert_eq!(difference(&[a.clone(), b.clone()], &[b.clone(), rounded]), None);
     assert!(difference(&[a.clone(), a.clone(), b.clone()], &[a.clone(), b.clone(), b.clone()]).is_some());

@@ -7,7 +7,8 @@ use super::Server;
 
 /// `a` has the requests r1 and r2, of which `b` knows r1 at the same time. `c` has a line from a clock that is ahead.
 fn start() -> Server {
-    let (server, time) = (Server::start(""), now().nanos() - 1_000_000_000);
+    let server = Server::start("");
+    let time = now().nanos() - 1_000_000_000;
     let stream = |app: &str, lines: &[(i64, &str)]| {
         let values: Vec<Value> =
             lines.iter().map(|(at, line)| json!([(time + at).to_string(), line])).collect();

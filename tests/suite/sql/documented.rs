@@ -136,7 +136,8 @@ const LOGQL: &str = r#"logql('{service_name="accounts"} |= "refused"')"#;
 
 /// Each example of the page finds something in these rows.
 fn start_with_rows() -> Server {
-    let (server, start) = (Server::start(""), now().nanos() - 1_000_000_000);
+    let server = Server::start("");
+    let start = now().nanos() - 1_000_000_000;
     let value =
         |n: i64, line: &Value, metadata: Value| json!([(start + n).to_string(), line.to_string(), metadata]);
     let sign_in = |n: i64| {
@@ -212,7 +213,8 @@ fn each_documented_function_has_a_case() {
 
 #[test]
 fn numbers_are_sorted_before_texts_and_null_is_last() {
-    let (server, start) = (Server::start(""), now().nanos() - 1_000_000_000);
+    let server = Server::start("");
+    let start = now().nanos() - 1_000_000_000;
     let lines = ["status=b", "status=10", "other=1", "status=9", "status=-1.5", "status=a"];
     let values =
         Vec::from_iter(lines.iter().zip(start..).map(|(line, time)| json!([time.to_string(), line])));

@@ -58,7 +58,8 @@ pub(super) fn engines(server: &Server) -> Vec<Engine> {
 /// Calls `start`, and waits for the engine that becomes busy.
 #[track_caller]
 pub(super) fn keep_busy<T>(server: &Server, start: impl FnOnce() -> T) -> (Engine, T) {
-    let (before, started) = (engines(server), start());
+    let before = engines(server);
+    let started = start();
     let is_busy = |engine: &Engine| {
         let earlier = before.iter().find(|earlier| earlier.pid == engine.pid);
         engine.cpu_time > earlier.map_or(Duration::ZERO, |earlier| earlier.cpu_time) + BUSY

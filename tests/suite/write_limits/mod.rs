@@ -499,8 +499,10 @@ fn masked(text: &str) -> String {
 
 /// Queries all lines of a tenant.
 fn results(client: &mut Client, tenant: &str, now: Timestamp) -> Vec<Value> {
-    let (start, end) = (now.minus(Span::from_hours(3)), now.plus(Span::from_hours(1)));
-    let (start, end) = (start.nanos().to_string(), end.nanos().to_string());
+    let start = now.minus(Span::from_hours(3));
+    let end = now.plus(Span::from_hours(1));
+    let start = start.nanos().to_string();
+    let end = end.nanos().to_string();
     let query = [("query", "{app=~\".+\"}"), ("start", &start), ("end", &end), ("direction", "forward")];
     let path = with_query("/loki/api/v1/query_range", query);
     let headers = [("X-Scope-OrgID", tenant), ("X-Loki-Response-Encoding-Flags", "categorize-labels")];

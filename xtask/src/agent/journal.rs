@@ -18,7 +18,8 @@ pub(super) fn check(stage: &Stage) -> Result<(), Failure> {
     else {
         return Ok(());
     };
-    let (folder, input) = (stage.make_folder("files")?, stage.folder.join("export"));
+    let folder = stage.make_folder("files")?;
+    let input = stage.folder.join("export");
     let jobs = json!([{
         "job_name": "journal",
         "journal": {"path": folder, "labels": {"job": "journal"}},
@@ -72,7 +73,9 @@ fn export(numbers: Range<u64>, start: u64, machine: &str) -> Vec<u8> {
             _ => "same".to_owned(),
         };
         // Four entries share a microsecond.
-        let (time, unit, boot) = (start + number / 4, number % 2, format!("{machine:a>32}"));
+        let time = start + number / 4;
+        let unit = number % 2;
+        let boot = format!("{machine:a>32}");
         let head =
             format!("__REALTIME_TIMESTAMP={time}\n__MONOTONIC_TIMESTAMP={}\n_BOOT_ID={boot}\n", number + 1);
         bytes.extend(format!("{head}_SYSTEMD_UNIT=unit-{unit}.service\nNUMBER={number}\nMESSAGE\n").bytes());
@@ -84,7 +87,8 @@ fn export(numbers: Range<u64>, start: u64, machine: &str) -> Vec<u8> {
 
 /// Prints each entry as [`show`] does. A field is `NAME=VALUE`, or its name, its length and its bytes.
 fn parse_export(mut bytes: &[u8]) -> Option<Vec<String>> {
-    let (mut entries, mut fields) = (Vec::new(), BTreeMap::new());
+    let mut entries = Vec::new();
+    let mut fields = BTreeMap::new();
     while let Some(end) = bytes.iter().position(|byte| *byte == b'\n') {
         let line = str::from_utf8(&bytes[..end]).ok()?;
         bytes = &bytes[end + 1..];

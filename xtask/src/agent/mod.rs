@@ -37,7 +37,8 @@ pub(crate) fn run(root: &Path, binaries: &[String]) -> Result<bool, Failure> {
         [larch, agent] => (absolute(larch)?, absolute(agent)?),
         _ => return Err(Failure::new("`agent` takes the paths of larch and larch-agent, or nothing")),
     };
-    let (folder, port) = (TemporaryFolder::new()?, free_port()?);
+    let folder = TemporaryFolder::new()?;
+    let port = free_port()?;
     let settings = "auth_enabled: false\ncommon: {path_prefix: ./data, replication_factor: 1}\n";
     write(&folder.path.join("larch.yaml"), settings)?;
     let mut server = start_larch(&larch, &folder.path, port)?;

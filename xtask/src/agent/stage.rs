@@ -106,7 +106,8 @@ impl Stage {
     }
 
     pub(super) fn rows(&self, selector: &str) -> Result<Vec<Row>, Failure> {
-        let (start, end) = (now().as_secs() - 3600, now().as_secs() + 60);
+        let start = now().as_secs() - 3600;
+        let end = now().as_secs() + 60;
         let path = format!("/loki/api/v1/query_range?start={start}&end={end}&limit=5000&");
         let mut rows = Vec::new();
         for stream in query(self.larch, &path, selector)? {

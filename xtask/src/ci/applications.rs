@@ -13,8 +13,10 @@ const NODE_FILES: [&str; 4] = ["package.json", "package-lock.json", "app-logging
 
 /// Runs after the tests, because it uses the `larch` and `larchctl` that they build.
 pub(super) fn run(root: &Path) -> Result<StepReport, Failure> {
-    let (examples, target) = (root.join(EXAMPLES), workspace(root)?.target);
-    let (python, node) = (target.join("tools/applications/python"), target.join("tools/applications/node"));
+    let examples = root.join(EXAMPLES);
+    let target = workspace(root)?.target;
+    let python = target.join("tools/applications/python");
+    let node = target.join("tools/applications/node");
     for folder in [&python, &node] {
         fs::create_dir_all(folder)
             .map_err(|e| Failure::because(format!("create {}", folder.display()), e))?;

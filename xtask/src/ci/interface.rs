@@ -38,7 +38,8 @@ pub(super) fn run(root: &Path) -> Result<StepReport, Failure> {
 fn compare_bundle(root: &Path) -> Result<(), Failure> {
     let folder = workspace(root)?.target.join("ui-bundle");
     execute(npm(root, &["run", "build", "--", "--outDir"]).arg(&folder))?;
-    let (built, checked_in) = (read_bundle(&folder)?, read_bundle(&root.join(ASSETS))?);
+    let built = read_bundle(&folder)?;
+    let checked_in = read_bundle(&root.join(ASSETS))?;
     match built.keys().chain(checked_in.keys()).find(|name| built.get(*name) != checked_in.get(*name)) {
         Some(name) => {
             Err(Failure::new(format!("{ASSETS}{name} differs from a build of ui/: run `cargo xtask ui`")))

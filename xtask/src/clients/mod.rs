@@ -98,7 +98,9 @@ pub(crate) fn run(root: &Path, args: &[String]) -> Result<bool, Failure> {
             None => binary.insert(build(root, true)?),
         };
         let folder = TemporaryFolder::new()?;
-        let (http, otlp, elasticsearch) = (free_address()?, free_address()?, free_address()?);
+        let http = free_address()?;
+        let otlp = free_address()?;
+        let elasticsearch = free_address()?;
         let trial = Trial { root, binary, folder: &folder.path, http, otlp, elasticsearch };
         match trial.run(name, program, retries) {
             Ok(survived) => println!("ok: {name} delivered each record once, across {survived}"),
@@ -203,7 +205,8 @@ impl Trial<'_> {
     fn rsyslog(&self, is_bulk: bool) -> Result<Command, Failure> {
         let line = |number| format!("record {number} sent {}\n", "x".repeat(200));
         write(&self.folder.join("input.log"), &(0..BATCHES * BATCH_SIZE).map(line).collect::<String>())?;
-        let (folder, port) = (self.folder.display(), self.elasticsearch.port());
+        let folder = self.folder.display();
+        let port = self.elasticsearch.port();
         let bulk = if is_bulk { "on" } else { "off" };
         let settings = format!(
             r#"global(workDirectory="{folder}")

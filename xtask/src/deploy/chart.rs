@@ -144,7 +144,8 @@ pub(super) fn settings(root: &Path) -> Result<Outcome, Failure> {
         verify.args([&config, &overrides, "-verify-config"]);
         // A pod gets these two from a Secret.
         if manifest.contains("/etc/larch-access/") {
-            let (file, secret) = (folder.join("access.yaml"), "a".repeat(32));
+            let file = folder.join("access.yaml");
+            let secret = "a".repeat(32);
             write(&file, &format!("secret: {secret}"))?;
             verify.env("LARCH__ACCESS__FILE", file).env("LARCH__MEMBERLIST__CLUSTER_SECRET", secret);
         }

@@ -59,7 +59,8 @@ pub(crate) fn run(root: &Path, args: &[String]) -> Result<bool, Failure> {
 
 /// Runs all checks and returns what was skipped. The error lists the checks that failed.
 pub(crate) fn check(root: &Path) -> Result<Vec<String>, Failure> {
-    let (mut skipped, mut failed) = (Vec::new(), Vec::new());
+    let mut skipped = Vec::new();
+    let mut failed = Vec::new();
     for check in CHECKS {
         match (check.run)(root) {
             Ok(Outcome::Passed) => println!("passed   {}", check.name),

@@ -27,8 +27,9 @@ pub(crate) fn run(root: &Path, args: &[String]) -> Result<bool, Failure> {
     let folder = workspace(root)?.target.join("artifacts");
     recreate(&folder)?;
     let name = format!("larch-{version}-linux-{}", processor());
-    let (archive, sbom, saved) =
-        (format!("{name}.tar.gz"), format!("{name}.cdx.json"), format!("{name}.image.tar"));
+    let archive = format!("{name}.tar.gz");
+    let sbom = format!("{name}.cdx.json");
+    let saved = format!("{name}.image.tar");
     write(&folder.join(&sbom), &image.sbom.text)?;
     fill_archive(root, &image, &folder.join(&name))?;
     let owners = ["--owner=0", "--group=0", "--sort=name", "--remove-files"];

@@ -31,7 +31,8 @@ pub(crate) fn run(root: &Path, args: &[String]) -> Result<bool, Failure> {
         [larch, engine] => (find(larch)?, find(engine)?),
         _ => return Err(Failure::new("usage: cargo xtask duckdb [LARCH LARCH-SQL]")),
     };
-    let (folder, port) = (TemporaryFolder::new()?, free_port()?);
+    let folder = TemporaryFolder::new()?;
+    let port = free_port()?;
     write(&folder.path.join("larch.yaml"), &format!("{SETTINGS}sql: {{binary: {engine:?}}}\n"))?;
     let mut server = start_larch(&larch, &folder.path, port)?;
     let status = Command::new("python3")

@@ -41,10 +41,13 @@ pub(super) struct Cluster {
 impl Cluster {
     pub(super) fn start(root: &Path, larch: &Path) -> Result<Self, Failure> {
         let folder = TemporaryFolder::new()?;
-        let (mut processes, mut addresses, mut jobs) = (Vec::new(), Vec::new(), Vec::new());
+        let mut processes = Vec::new();
+        let mut addresses = Vec::new();
+        let mut jobs = Vec::new();
         let seed = free_port()?;
         for (number, role) in ROLES.into_iter().enumerate() {
-            let (name, address) = (format!("{role}-{number}"), free_address()?);
+            let name = format!("{role}-{number}");
+            let address = free_address()?;
             let gossip = if number == 0 { seed } else { free_port()? };
             let settings = settings(&name, address.port(), gossip, seed)?;
             let mut command = Command::new(larch);

@@ -28,7 +28,8 @@ pub(super) fn check(root: &Path) -> Result<Vec<Violation>, Failure> {
             let measured = Measurement { path: path.clone(), line: function.line, lines: function.lines };
             let longest = functions.entry(format!("{path} {}", function.name)).or_insert(measured);
             if function.lines > longest.lines {
-                (longest.line, longest.lines) = (function.line, function.lines);
+                longest.line = function.line;
+                longest.lines = function.lines;
             }
         }
     }

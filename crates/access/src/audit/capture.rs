@@ -134,7 +134,8 @@ pub(super) fn describe_denied(effect: Effect, head: &Parts, record: &mut Record)
         record.path = None;
         return;
     }
-    let (all, mut url) = (head.uri.query().unwrap_or_default(), Parameters::default());
+    let all = head.uri.query().unwrap_or_default();
+    let mut url = Parameters::default();
     url.feed(prefix(all, MAX_DENIED_BYTES).as_bytes());
     url.describe(record);
     record.truncated |= all.len() > MAX_DENIED_BYTES;
@@ -237,7 +238,8 @@ impl Parameters {
             return;
         }
         let mut parts = self.current.splitn(2, |byte| *byte == b'=').map(|part| decode(part, b' '));
-        let (name, mut value) = (parts.next().unwrap_or_default(), parts.next().unwrap_or_default());
+        let name = parts.next().unwrap_or_default();
+        let mut value = parts.next().unwrap_or_default();
         self.current.clear();
         if name == "query" && self.query.is_none() {
             self.is_truncated |= value.len() > MAX_QUERY_BYTES;
@@ -292,7 +294,8 @@ mod tests {
     use super::*;
 
     fn describe(form: &str, piece: usize) -> Record {
-        let (mut parameters, mut record) = (Parameters::default(), Record::default());
+        let mut parameters = Parameters::default();
+        let mut record = Record::default();
         form.as_bytes().chunks(piece).for_each(|chunk| parameters.feed(chunk));
         parameters.describe(&mut record);
         record

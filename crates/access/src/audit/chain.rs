@@ -104,7 +104,8 @@ impl FromStr for FileId {
     fn from_str(text: &str) -> Result<Self, ()> {
         let (day, rest) = text.split_once('/').ok_or(())?;
         let (chain, first) = rest.split_once('-').ok_or(())?;
-        let (day, chain) = (day.parse().map_err(drop)?, chain.parse().map_err(drop)?);
+        let day = day.parse().map_err(drop)?;
+        let chain = chain.parse().map_err(drop)?;
         let file = Self { day, chain, first: first.parse().map_err(drop)? };
         if file.to_string() == text { Ok(file) } else { Err(()) }
     }

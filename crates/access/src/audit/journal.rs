@@ -179,7 +179,8 @@ impl Journal {
     pub(super) async fn run(self: Arc<Self>) {
         loop {
             self.has_work.notified().await;
-            let (batch, journal) = (std::mem::take(&mut *self.queue.lock()).entries, Arc::clone(&self));
+            let batch = std::mem::take(&mut *self.queue.lock()).entries;
+            let journal = Arc::clone(&self);
             // After a panic, those who wait see their channel closed.
             drop(self.env.compute(move || journal.write(batch)).await);
         }
@@ -219,7 +220,8 @@ impl Journal {
 
     fn write(&self, batch: Vec<Entry>) {
         let mut spool = self.spool.lock();
-        let (mut used, mut accepted) = (spool.used(), Vec::new());
+        let mut used = spool.used();
+        let mut accepted = Vec::new();
         for entry in batch {
             if used + entry.bytes() > entry.rank.share_of(self.max_disk_bytes) {
                 self.finish(entry, Err(Loss::DiskFull));

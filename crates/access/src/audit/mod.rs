@@ -115,7 +115,8 @@ impl Audit {
 
     /// Fails only if no directory can be used. It does not wait for the store.
     pub(crate) async fn start(self: &Arc<Self>, scope: &Scope) -> Result<(), StartError> {
-        let (audit, Host { env, metrics, members, store, .. }) = (Arc::clone(self), &self.host);
+        let audit = Arc::clone(self);
+        let Host { env, metrics, members, store, .. } = &self.host;
         let open = move || directory::open(&audit.settings, &audit.host, &audit.file.load().secrets);
         let opened = env.compute(open).await.map_err(|error| error.to_string()).and_then(|opened| opened);
         let directory =
@@ -148,7 +149,8 @@ impl Audit {
     /// Makes this process delete records after their retention. Call it after `start`.
     pub(crate) fn start_retention(&self, scope: &Scope) {
         let Some(running) = self.running.get().filter(|_| !self.settings.retention.is_zero()) else { return };
-        let (journal, uploader) = (Arc::clone(&running.journal), Arc::clone(&running.uploader));
+        let journal = Arc::clone(&running.journal);
+        let uploader = Arc::clone(&running.uploader);
         let work = retention::run(self.host.env.clone(), journal, uploader, self.settings.retention);
         spawn(scope, "sweep the audit log", work);
     }
@@ -289,7 +291,8 @@ fn refusal() -> Response {
 }
 
 fn spawn(scope: &Scope, name: &'static str, work: impl Future<Output = ()> + Send + 'static) {
-    let (stop, work) = (scope.clone(), Box::pin(work));
+    let stop = scope.clone();
+    let work = Box::pin(work);
     scope.spawn(name, async move {
         stop.until_cancelled(work).await;
     });

@@ -128,7 +128,8 @@ impl Caller {
     }
 
     pub(super) fn refuse(&mut self, reason: String) {
-        (self.decision, self.status) = (Some("refused"), Some(ErrorKind::Unavailable.http()));
+        self.decision = Some("refused");
+        self.status = Some(ErrorKind::Unavailable.http());
         self.reason = Some(reason);
     }
 }

@@ -33,7 +33,8 @@ pub(super) async fn run(env: Env, journal: Arc<Journal>, uploader: Arc<Uploader>
 }
 
 async fn sweep(env: &Env, journal: &Journal, uploader: &Uploader, retention: Span) -> Result<(), String> {
-    let (store, now) = (&uploader.store, env.clock.now());
+    let store = &uploader.store;
+    let now = env.clock.now();
     let keeps_from = now.minus(retention).day();
     let names = store.folders(&Folder::access(&[FOLDER])).await.map_err(|error| with_causes(&error))?;
     let mut days: Vec<Day> = names.iter().filter_map(|name| name.parse().ok()).collect();

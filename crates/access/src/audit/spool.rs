@@ -32,7 +32,8 @@ struct OpenFile {
 
 impl Spool {
     pub(super) fn new(env: &Env, access_file: &CurrentFile, process: &str, slot: Slot) -> Self {
-        let (chain, process) = (Chain::new(env.new_fact_id(), process), process.to_owned());
+        let chain = Chain::new(env.new_fact_id(), process);
+        let process = process.to_owned();
         Self {
             env: env.clone(),
             access_file: Arc::clone(access_file),

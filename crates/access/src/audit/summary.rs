@@ -61,7 +61,8 @@ impl Summaries {
         let mut records = Vec::new();
         for (caller, Total { calls, bytes }) in allowed.into_iter().chain(denied).chain(strangers) {
             if calls > 0 {
-                let (count, bytes) = (Some(calls), (bytes > 0).then_some(bytes));
+                let count = Some(calls);
+                let bytes = (bytes > 0).then_some(bytes);
                 records.push(Record { caller, count, bytes, ..Record::of_event("summary", start) });
             }
         }
@@ -81,12 +82,15 @@ fn add(totals: &mut Totals, bounds: [usize; 3], mut caller: Caller, bytes: u64) 
         caller.address = None;
     }
     if lacks_room(&caller, bounds[1]) {
-        (caller.tenants, caller.reason) = (Vec::new(), None);
+        caller.tenants = Vec::new();
+        caller.reason = None;
     }
     if lacks_room(&caller, bounds[2]) {
-        let (decision, status) = (caller.decision, caller.status);
+        let decision = caller.decision;
+        let status = caller.status;
         caller = Caller::default();
-        (caller.decision, caller.status) = (decision, status);
+        caller.decision = decision;
+        caller.status = status;
     }
     let total = totals.entry(caller).or_default();
     total.calls += 1;
@@ -102,7 +106,8 @@ mod tests {
     fn caller(number: u32) -> Caller {
         let mut caller = Caller::default();
         caller.address = Some(Ipv4Addr::from_bits(number).into());
-        (caller.tenants, caller.route) = (vec![number.to_string()], (number % 997).to_string());
+        caller.tenants = vec![number.to_string()];
+        caller.route = (number % 997).to_string();
         caller
     }
 

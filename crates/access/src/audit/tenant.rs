@@ -66,7 +66,8 @@ impl TenantFeed {
 
     /// Never waits.
     pub(super) fn add(&self, lines: Vec<String>) {
-        let (now, mut waiting) = (self.host.env.clock.now(), self.waiting.lock());
+        let now = self.host.env.clock.now();
+        let mut waiting = self.waiting.lock();
         for line in lines {
             if waiting.bytes + line.len() > MAX_WAITING_BYTES {
                 self.dropped.inc();
@@ -79,7 +80,8 @@ impl TenantFeed {
 
     /// Pushes until the future is dropped.
     pub(super) async fn run(self: Arc<Self>) {
-        let (env, throttle) = (&self.host.env, Throttle::new(1, LOG_EVERY));
+        let env = &self.host.env;
+        let throttle = Throttle::new(1, LOG_EVERY);
         let begun = env.clock.monotonic();
         loop {
             env.sleep(PUSH_EVERY).await;
@@ -115,7 +117,9 @@ impl TenantFeed {
     }
 
     fn take(&self) -> Lines {
-        let (mut waiting, mut lines, mut bytes) = (self.waiting.lock(), Vec::new(), 0);
+        let mut waiting = self.waiting.lock();
+        let mut lines = Vec::new();
+        let mut bytes = 0;
         while bytes < MAX_PUSH_BYTES
             && let Some((time, line)) = waiting.lines.pop_front()
         {

@@ -42,7 +42,8 @@ impl Process {
 
     /// Uploads only when told.
     fn start_with(world: &World, file: &CurrentFile) -> Self {
-        let (env, scope) = (&world.env, Scope::default());
+        let env = &world.env;
+        let scope = Scope::default();
         let spool = Spool::new(env, file, "larch-0", Slot::lock(Arc::new(world.wal_dir.clone())).unwrap());
         let journal = Arc::new(Journal::new(env, &Registry::default(), spool, ByteSize::mib(1), None));
         let uploader = Arc::new(Uploader::new(env, client(env, &world.store), file, &journal, Vec::new()));
@@ -137,10 +138,8 @@ fn each_kind_of_tampering_is_found_at_its_place() {
             for _ in 0..3 {
                 process.upload_file().await;
             }
-            let (mut log, forged) = (
-                objects(&process.uploader.store).await,
-                client(&world.env, &SimStore::new(world.env.clone())),
-            );
+            let mut log = objects(&process.uploader.store).await;
+            let forged = client(&world.env, &SimStore::new(world.env.clone()));
             tamper(&mut log);
             for (name, lines) in log {
                 forged.put(&key(&name), lines.join("\n").into()).await.unwrap();
@@ -247,9 +246,10 @@ fn retention_is_no_tampering_and_hides_none() {
         ended.upload_file().await;
         ended.crash(&world).await;
         let process = Process::start(&world);
-        let (store, backup) =
-            (&process.uploader.store, client(&world.env, &SimStore::new(world.env.clone())));
-        let (journal, uploader) = (Arc::clone(&process.journal), Arc::clone(&process.uploader));
+        let store = &process.uploader.store;
+        let backup = client(&world.env, &SimStore::new(world.env.clone()));
+        let journal = Arc::clone(&process.journal);
+        let uploader = Arc::clone(&process.uploader);
         spawn(
             &process.scope,
             "sweep",
@@ -264,7 +264,8 @@ fn retention_is_no_tampering_and_hides_none() {
             world.env.sleep(Duration::from_hours(24)).await;
         }
         process.upload_file().await;
-        let (report, log) = (process.verify().await, objects(store).await);
+        let report = process.verify().await;
+        let log = objects(store).await;
         assert_eq!((places(&report).as_str(), report.chains), ("", 1));
         assert_eq!(log.iter().filter(|(name, _)| name.starts_with("checkpoints")).count(), 1);
         assert!(log[0].0 >= report.kept_from.unwrap());

@@ -45,7 +45,8 @@ impl Uploader {
         journal: &Arc<Journal>,
         abandoned: Vec<Slot>,
     ) -> Self {
-        let (access_file, journal) = (Arc::clone(access_file), Arc::clone(journal));
+        let access_file = Arc::clone(access_file);
+        let journal = Arc::clone(journal);
         Self { env: env.clone(), store, access_file, journal, abandoned: abandoned.into() }
     }
 
@@ -101,7 +102,8 @@ impl Uploader {
     }
 
     async fn put(&self, id: FileId, bytes: Bytes) -> Result<(), StoreError> {
-        let (key, checkpoint) = (signing_key(&self.access_file.load().secrets), Checkpoint::key(id.chain));
+        let key = signing_key(&self.access_file.load().secrets);
+        let checkpoint = Checkpoint::key(id.chain);
         let before = id.first.saturating_sub(1);
         // With this, every chain in the store has a checkpoint, and a missing one was deleted.
         if before == 0 {

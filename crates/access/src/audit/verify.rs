@@ -130,7 +130,8 @@ impl AuditVerifier {
     }
 
     async fn check_day(&mut self, store: &Store, day: &str) -> Result<(), ObjectError> {
-        let (folder, mut files) = (Folder::access(&[FOLDER, day]), Vec::new());
+        let folder = Folder::access(&[FOLDER, day]);
+        let mut files = Vec::new();
         for object in list(store, &folder).await? {
             match format!("{day}/{}", object.name).parse::<FileId>() {
                 Ok(file) => files.push(file),
@@ -190,7 +191,9 @@ impl AuditVerifier {
     }
 
     fn check_link(&mut self, progress: &mut Progress, file: FileId, line: usize, link: Link) {
-        let (key, seq, last) = (file.key(), link.seq, progress.last.as_ref().map_or(0, |last| last.seq));
+        let key = file.key();
+        let seq = link.seq;
+        let last = progress.last.as_ref().map_or(0, |last| last.seq);
         if seq <= last {
             let findings = &mut self.report.findings;
             let gap = findings.iter().rposition(|finding| finding.record == Some((file.chain, seq)));
@@ -203,8 +206,8 @@ impl AuditVerifier {
             self.add(problem, &key, Some(line), what);
             return;
         }
-        let (gap, after) =
-            (seq - last - 1, link.after.as_deref().and_then(|name| name.parse::<FileId>().ok()));
+        let gap = seq - last - 1;
+        let after = link.after.as_deref().and_then(|name| name.parse::<FileId>().ok());
         if let Some(after) = after.filter(|after| Some(*after) != progress.file) {
             let what = format!(
                 "the file is missing: {} follows it, and the last record before is {last}",
@@ -222,7 +225,8 @@ impl AuditVerifier {
             self.report.dropped += link.count.unwrap_or(0);
         }
         self.kept_from = self.kept_from.max(link.keeps_from.as_deref().and_then(|day| day.parse().ok()));
-        (progress.last, progress.unsigned) = (Some(link), 0);
+        progress.last = Some(link);
+        progress.unsigned = 0;
     }
 
     fn check_end(&mut self, chain: ChainId, bytes: &[u8]) {
@@ -249,7 +253,8 @@ impl AuditVerifier {
         line: Option<usize>,
         what: String,
     ) -> &mut AuditFinding {
-        let (findings, object) = (&mut self.report.findings, object.to_string());
+        let findings = &mut self.report.findings;
+        let object = object.to_string();
         findings.push(AuditFinding { problem, object, line, what, day: None, record: None });
         let last = findings.len() - 1;
         &mut findings[last]
@@ -274,7 +279,8 @@ pub async fn read_audit_day(
             files.extend(format!("{day}/{}", object.name).parse::<FileId>().ok());
         }
     }
-    let (mut contents, mut records) = (read_files(store, files), Vec::new());
+    let mut contents = read_files(store, files);
+    let mut records = Vec::new();
     while let Some((_, bytes)) = contents.try_next().await? {
         for line in lines(&bytes.unwrap_or_default()) {
             let time = serde_json::from_slice::<Timed>(line)

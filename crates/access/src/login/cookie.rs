@@ -85,7 +85,8 @@ impl Cookie {
         let bytes = BASE64.decode(self.find(headers).filter(|text| text.len() <= MAX_VALUE_BYTES)?).ok()?;
         let (nonce, sealed) = bytes.split_first_chunk::<NONCE_LEN>()?;
         secrets.accepted_keys(Purpose::Cookie).iter().find_map(|key| {
-            let (nonce, mut bytes) = (Nonce::assume_unique_for_key(*nonce), sealed.to_vec());
+            let nonce = Nonce::assume_unique_for_key(*nonce);
+            let mut bytes = sealed.to_vec();
             let json = cipher(key)?.open_in_place(nonce, Aad::from(&self.context), &mut bytes).ok()?;
             serde_json::from_slice(json).ok()
         })
@@ -135,7 +136,8 @@ mod tests {
 
     #[test]
     fn a_value_opens_only_unchanged_in_its_cookie_with_its_secret() {
-        let (cookie, random) = (Cookie::new("a", 60, true, "issuer"), Random::from_seed(1));
+        let cookie = Cookie::new("a", 60, true, "issuer");
+        let random = Random::from_seed(1);
         let header = cookie.seal(&"ann", &secrets("old", &[]), &random).unwrap();
         let (pair, attributes) = header.to_str().unwrap().split_once("; ").unwrap();
         assert_eq!(attributes, "Max-Age=60; Path=/; HttpOnly; SameSite=Lax; Secure");
@@ -155,7 +157,8 @@ mod tests {
 
     #[test]
     fn a_cookie_fits_into_a_browser_or_is_refused() {
-        let (cookie, random) = (Cookie::new("larch-attempt", 28_800, true, "issuer"), Random::from_seed(1));
+        let cookie = Cookie::new("larch-attempt", 28_800, true, "issuer");
+        let random = Random::from_seed(1);
         let seal = |bytes: usize| cookie.seal(&"x".repeat(bytes), &secrets("a", &[]), &random);
         let longest = (2800..3100).filter_map(seal).map(|header| header.len()).max().unwrap();
         assert!((4000..=4096).contains(&longest), "{longest}");

@@ -166,7 +166,8 @@ impl Login {
     }
 
     async fn finish(&self, head: &Parts) -> Result<Response, Setback> {
-        let (file, parameters) = (self.file.load_full(), parameters(head));
+        let file = self.file.load_full();
+        let parameters = parameters(head);
         let parameter = |name: &str| parameters.get(name).map_or("", String::as_str);
         let attempt = self.attempt.open::<Attempt>(&head.headers, &file.secrets);
         let attempt = attempt.filter(|attempt| self.env.clock.now() < Timestamp::from_secs(attempt.expires));
@@ -199,7 +200,8 @@ impl Login {
         };
         let id = CredentialId::new(&self.env.random);
         person.groups.retain(|group| file.groups.contains_key(group));
-        (person.login, person.expires) = (Some(id), self.expiry_of(&self.person));
+        person.login = Some(id);
+        person.expires = self.expiry_of(&self.person);
         let cookie = self.person.seal(&person, &file.secrets, &self.env.random).ok_or_else(|| {
             Setback(
                 StatusCode::FORBIDDEN,

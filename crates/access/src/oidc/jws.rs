@@ -124,7 +124,8 @@ impl<'a> Token<'a> {
     }
 
     fn verifies_with(&self, key: &PublicKey) -> bool {
-        let (message, signature) = (self.signed.as_bytes(), &self.signature);
+        let message = self.signed.as_bytes();
+        let signature = &self.signature;
         match (&self.algorithm.scheme, &key.material) {
             (Scheme::Rsa(parameters), Material::Rsa { modulus, exponent }) => {
                 let key = RsaPublicKeyComponents { n: modulus, e: exponent };
@@ -191,7 +192,8 @@ mod tests {
 
     #[test]
     fn each_algorithm_verifies_its_tokens_and_no_changed_ones() {
-        let (samples, keys) = (samples(), keys_with(&json!({})));
+        let samples = samples();
+        let keys = keys_with(&json!({}));
         for algorithm in &ALGORITHMS {
             let text = samples["tokens"][algorithm.name].as_str().unwrap();
             assert!(Token::parse(text).unwrap().is_signed_by(&keys), "{}", algorithm.name);

@@ -100,7 +100,8 @@ impl Provider {
     }
 
     pub(crate) fn start(self: &Arc<Self>, scope: &Scope) {
-        let (provider, stop) = (Arc::clone(self), scope.clone());
+        let provider = Arc::clone(self);
+        let stop = scope.clone();
         scope.spawn("fetch the keys of the OIDC provider", async move {
             stop.until_cancelled(provider.keep_current()).await;
         });

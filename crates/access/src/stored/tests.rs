@@ -46,7 +46,9 @@ async fn beside_refresh(process: &StoredCredentials, test: impl Future<Output = 
 fn a_revocation_takes_less_than_30_seconds() {
     for seed in 0..60 {
         sim::run(seed, |world: World| async move {
-            let (admin, other, env) = (process(&world), process(&world), &world.env);
+            let admin = process(&world);
+            let other = process(&world);
+            let env = &world.env;
             world.store.set_list_lag(Duration::from_hours(1));
             world.store.set_latency(Duration::from_millis(env.random.below(900)));
             let login = Stored::Login(CredentialId(seed));
@@ -75,8 +77,10 @@ fn a_revocation_takes_less_than_30_seconds() {
 fn an_outage_is_never_a_401() {
     for hangs in [false, true] {
         sim::run(1, |world: World| async move {
-            let (process, env) = (process(&world), &world.env);
-            let (known, unknown) = (create(&world, &process).await, create(&world, &process).await);
+            let process = process(&world);
+            let env = &world.env;
+            let known = create(&world, &process).await;
+            let unknown = create(&world, &process).await;
             let set_outage = |is_down: bool| {
                 world.store.set_hanging(is_down && hangs);
                 world.store.refuse(if is_down && !hangs { 1000 } else { 0 });
@@ -137,7 +141,8 @@ fn a_damaged_record_is_no_401() {
 fn processes_share_a_daily_budget() {
     sim::run(1, |world: World| async move {
         let [first, second] = [(); 2].map(|()| Budgets::new(world.env.clone(), store(&world)));
-        let (id, limit) = (CredentialId(1), ByteSize::bytes(100));
+        let id = CredentialId(1);
+        let limit = ByteSize::bytes(100);
         assert!(first.account(id).await.charge(60, limit).is_ok());
         assert!(second.account(id).await.charge(30, limit).is_ok());
         assert!(second.account(CredentialId(2)).await.charge(90, limit).is_ok());
@@ -155,7 +160,8 @@ fn processes_share_a_daily_budget() {
 fn a_store_that_has_vanished_is_no_401() {
     sim::run(1, |world: World| async move {
         let process = process(&world);
-        let (known, unknown) = (create(&world, &process).await, create(&world, &process).await);
+        let known = create(&world, &process).await;
+        let unknown = create(&world, &process).await;
         assert_eq!(request(&process, known, true).await, 200);
         assert_eq!(request(&process, Stored::Key(CredentialId(1)), true).await, 401);
         for key in [known, unknown] {

@@ -27,7 +27,8 @@ pub(crate) struct RingStatus {
 
 impl RingStatus {
     pub(crate) async fn ask(ingesters: &Ingesters) -> Self {
-        let (mut roster, mut answers) = (Roster::default(), BTreeMap::new());
+        let mut roster = Roster::default();
+        let mut answers = BTreeMap::new();
         for status in ingesters.exchange(&Roster::default()).await {
             roster.merge(&status.roster);
             answers.insert(status.node, status);
@@ -81,8 +82,8 @@ impl RingStatus {
                 blockers.push(format!("ingester {}{zone} ({}) {problem}", entry.name, entry.node));
             }
         }
-        let (zones, needed) =
-            (self.roster.count_zones(&self.roster.members().collect()), quorum(replication_factor));
+        let zones = self.roster.count_zones(&self.roster.members().collect());
+        let needed = quorum(replication_factor);
         if zones <= needed {
             blockers.push(format!("pushes need ingesters in {needed} zones, and the ring has only {zones}"));
         }
@@ -126,8 +127,8 @@ mod tests {
         factor: u32,
         change: fn(&mut RingStatus, NodeId),
     ) -> (Vec<&'static str>, String) {
-        let (mut ring, mut entries) =
-            (RingStatus { roster: Roster::default(), answers: BTreeMap::new() }, Vec::new());
+        let mut ring = RingStatus { roster: Roster::default(), answers: BTreeMap::new() };
+        let mut entries = Vec::new();
         for (number, zone) in zones.iter().enumerate() {
             let node = NodeId::from_u128(number as u128);
             let info = NodeInfo { name: String::new(), zone: (*zone).to_owned(), replication_factor: factor };

@@ -95,7 +95,8 @@ impl RingPages {
 
     /// Returns the ring of ingesters, and the reasons why no zone of a cluster may be stopped.
     async fn ask_ingesters(&self) -> (Vec<RingEntry>, Vec<String>) {
-        let (mut entries, mut blockers) = (self.entries(ServiceKind::Ingester), Vec::new());
+        let mut entries = self.entries(ServiceKind::Ingester);
+        let mut blockers = Vec::new();
         if self.host.settings.has_cluster() {
             let status = RingStatus::ask(&self.ingesters).await;
             status.correct(&mut entries);
@@ -169,7 +170,8 @@ async fn memberlist(State(pages): State<Arc<RingPages>>, headers: HeaderMap) -> 
 }
 
 async fn whole_cluster(State(pages): State<Arc<RingPages>>) -> Response {
-    let (host, request) = (&pages.host, OverviewRequest::default());
+    let host = &pages.host;
+    let request = OverviewRequest::default();
     let ((ingesters, blockers), overviews) =
         join(pages.ask_ingesters(), host.overviews(&ServiceKind::ALL, &request)).await;
     let processes = list_processes(overviews, ingesters, |member| pages.entry(member));

@@ -49,7 +49,8 @@ async fn describe(host: &Host, tenant: &TenantId) -> Value {
     let overviews = host.overviews(&ASKED, &request).await;
     let answers: Vec<&OverviewResponse> = overviews.iter().flat_map(|overview| &overview.answer).collect();
     let groups: BTreeSet<&u64> = answers.iter().flat_map(|answer| &answer.rule_groups).collect();
-    let (limits, view) = (host.limits.limits(tenant), host.members.view());
+    let limits = host.limits.limits(tenant);
+    let view = host.members.view();
     let count = |kind| view.alive(kind).count().max(1) as u64;
     let expires = host.limits.is_retention_enabled();
     let retention =

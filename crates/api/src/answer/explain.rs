@@ -202,7 +202,8 @@ mod tests {
             r#""decompressed_bytes":0},"rows":{"looked_at":7,"after_filters":0,"duplicates":0},"#,
             r#""nanoseconds":{"queued":5,"waited":0,"planned":0,"fetched":0,"run":0}}"#,
         );
-        let (first, second) = (one.replace("SHARD", r#""1_of_4""#), one.replace("SHARD", "null"));
+        let first = one.replace("SHARD", r#""1_of_4""#);
+        let second = one.replace("SHARD", "null");
         assert_eq!(text, format!(r#"{{"pieces":[{first},{second}]}}"#));
     }
 }

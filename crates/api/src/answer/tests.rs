@@ -400,7 +400,8 @@ proptest! {
             let line: String = line.utf8_chunks().map(|chunk| {
                 format!("{}{}", chunk.valid(), "\u{fffd}".repeat(chunk.invalid().len()))
             }).collect();
-            let (metadata, parsed) = (format!("m{name}"), format!("p{name}"));
+            let metadata = format!("m{name}");
+            let parsed = format!("p{name}");
             let own = if categorized {
                 json!({"structuredMetadata": {metadata: value}, "parsed": {parsed: value}})
             } else {

@@ -90,7 +90,8 @@ impl SelectorRequest {
 impl SeriesRequest {
     pub fn read(form: &Form, now: Timestamp) -> Result<Self, ParamError> {
         let bounds = Bounds::read(form, now)?.check()?;
-        let (mut matches, mut known): (Vec<String>, _) = (Vec::new(), BTreeSet::new());
+        let mut matches: Vec<String> = Vec::new();
+        let mut known = BTreeSet::new();
         for text in form.all("match").chain(form.all("match[]")) {
             if known.insert(text) {
                 matches.push(text.to_owned());

@@ -38,7 +38,9 @@ impl QueryTags {
     pub fn pairs(&self) -> impl Iterator<Item = (String, &str)> {
         self.0.split(',').filter_map(|pair| {
             let mut parts = pair.split('=').filter(|part| !part.is_empty());
-            let (key, value, rest) = (parts.next()?, parts.next()?, parts.next());
+            let key = parts.next()?;
+            let value = parts.next()?;
+            let rest = parts.next();
             rest.is_none().then(|| (key.to_ascii_lowercase(), value))
         })
     }

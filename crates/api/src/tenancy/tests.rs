@@ -77,7 +77,8 @@ fn read(tenancy: &Tenancy, headers: &HeaderMap, extensions: &Extensions) -> Resu
 
 #[test]
 fn a_header_names_the_tenant() {
-    let (tenancy, none) = (Tenancy::new(true, "fake").unwrap(), Extensions::new());
+    let tenancy = Tenancy::new(true, "fake").unwrap();
+    let none = Extensions::new();
     let tenant = |headers: &HeaderMap| tenancy.write_access(headers, &none).map(|access| access.tenant);
     assert_eq!(tenant(&headers(b"acme:note", &[])).unwrap().as_str(), "acme");
     assert_eq!(tenant(&headers(b"a|a", &[])).unwrap().as_str(), "a");
@@ -105,7 +106,9 @@ fn without_authentication_the_header_is_ignored() {
 
 #[test]
 fn with_access_control_a_request_needs_an_authority() {
-    let (tenancy, headers, none) = (Tenancy::Granted, headers(b"b", &[]), Extensions::new());
+    let tenancy = Tenancy::Granted;
+    let headers = headers(b"b", &[]);
+    let none = Extensions::new();
     for error in [
         tenancy.read_access(&headers, &none).err(),
         tenancy.single_read_access(&headers, &none).err(),
@@ -119,7 +122,8 @@ fn with_access_control_a_request_needs_an_authority() {
 
 #[test]
 fn each_tenant_has_its_own_policy() {
-    let (tenancy, grants) = (Tenancy::Granted, granted(&[r#"{env="dev"}"#]));
+    let tenancy = Tenancy::Granted;
+    let grants = granted(&[r#"{env="dev"}"#]);
     let access = tenancy.read_access(&headers(b"a|b", &[]), &grants).unwrap();
     assert!(access.is_restricted());
     let seen = ["a", "b", "c"].map(|tenant| visible(&access.policy(&tenant.parse().unwrap())));
@@ -183,7 +187,8 @@ fn the_matchers_of_a_grant_come_before_those_of_the_header() {
 
 #[test]
 fn the_policy_header_applies_to_reads_without_access_control() {
-    let (headers, none) = (headers(b"a", &[r#"a:{env="dev"}"#]), Extensions::new());
+    let headers = headers(b"a", &[r#"a:{env="dev"}"#]);
+    let none = Extensions::new();
     for tenancy in [Tenancy::Header, Tenancy::new(false, "fake").unwrap()] {
         assert_eq!(read(&tenancy, &headers, &none).unwrap(), "dev");
         assert_eq!(visible(&tenancy.write_access(&headers, &none).unwrap().policy), ALL);

@@ -73,7 +73,8 @@ impl Client {
         query: &VolumeQuery,
         range: &TimeRange,
     ) -> Result<Json<QueryResponse>, ClientError> {
-        let (by, limit) = (query.by.join(","), query.limit.map(|limit| limit.to_string()));
+        let by = query.by.join(",");
+        let limit = query.limit.map(|limit| limit.to_string());
         let parameters = [
             ("query", Some(query.selector.as_str())),
             ("targetLabels", Some(by.as_str()).filter(|by| !by.is_empty())),

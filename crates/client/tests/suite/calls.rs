@@ -114,8 +114,10 @@ fn results_are_decoded() {
 
 #[test]
 fn only_typed_calls_judge_the_status() {
-    let (refusal, redirect) = (response(400, "bad query\n"), response(302, ""));
-    let (empty, html) = (response(200, r#"{"status":"success"}"#), response(200, "<html>"));
+    let refusal = response(400, "bad query\n");
+    let redirect = response(302, "");
+    let empty = response(200, r#"{"status":"success"}"#);
+    let html = response(200, "<html>");
     let server = ScriptedServer::start(&[&refusal, &refusal, &redirect, &redirect, &empty, &html]);
     let client = connect(server.address, &options());
     let labels = || client.wait(client.labels(&TimeRange::default()))?.decode();

@@ -86,7 +86,8 @@ fn call(
 
 #[test]
 fn the_server_needs_a_trusted_certificate_for_its_name() {
-    let (ours, other) = (Authority::new(), Authority::new());
+    let ours = Authority::new();
+    let other = Authority::new();
     for (signer, name, is_trusted) in
         [(&ours, "127.0.0.1", true), (&ours, "elsewhere", false), (&other, "127.0.0.1", false)]
     {
@@ -100,7 +101,8 @@ fn the_server_needs_a_trusted_certificate_for_its_name() {
 
 #[test]
 fn the_client_shows_its_certificate() {
-    let (ours, other) = (Authority::new(), Authority::new());
+    let ours = Authority::new();
+    let other = Authority::new();
     for (client_certificate, is_accepted) in
         [(Some(ours.client_certificate()), true), (Some(other.client_certificate()), false), (None, false)]
     {

@@ -100,7 +100,8 @@ struct Origin {
 
 impl StreamBuilder<'_> {
     fn take_resource(&mut self, logs: ResourceLogs) -> Result<(), DecodeError> {
-        let (mut labels, mut metadata) = (Vec::new(), Vec::new());
+        let mut labels = Vec::new();
+        let mut metadata = Vec::new();
         for attribute in logs.attributes {
             self.resource.sort(attribute, &mut self.bounds, &mut labels, &mut metadata)?;
         }
@@ -123,7 +124,8 @@ impl StreamBuilder<'_> {
     fn service(&self, labels: &LabelMap) -> Option<String> {
         // This cannot fail: names are unique and not empty.
         let labels = Labels::from_pairs(labels.iter().map(|(name, value)| (name.as_str(), value.as_str())));
-        let (labels, Mapping { discover, watched, .. }) = (labels.ok()?, self.mapping);
+        let labels = labels.ok()?;
+        let Mapping { discover, watched, .. } = self.mapping;
         let service = service_name(&labels, discover)?;
         if let Some(tenant) = watched {
             log_discovery(tenant, &labels, discover, service);
@@ -145,7 +147,8 @@ impl StreamBuilder<'_> {
     }
 
     fn scope_metadata(&mut self, scope: Scope) -> Result<Vec<PushedPair>, DecodeError> {
-        let (mut labels, mut metadata) = (Vec::new(), Vec::new());
+        let mut labels = Vec::new();
+        let mut metadata = Vec::new();
         for attribute in scope.attributes {
             self.scope.sort(attribute, &mut self.bounds, &mut labels, &mut metadata)?;
         }
@@ -163,7 +166,8 @@ impl StreamBuilder<'_> {
         origin: &mut Origin,
         of_scope: &[PushedPair],
     ) -> Result<(), DecodeError> {
-        let (mut labels, mut metadata) = (Vec::new(), Vec::new());
+        let mut labels = Vec::new();
+        let mut metadata = Vec::new();
         for attribute in std::mem::take(&mut record.attributes) {
             self.record.sort(attribute, &mut self.bounds, &mut labels, &mut metadata)?;
         }

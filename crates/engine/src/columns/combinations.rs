@@ -247,7 +247,8 @@ impl<'c> LineSources<'c> {
 
     /// Returns how many numbers there are.
     fn number_signatures(&mut self, chunk: &Chunk, decoder: &mut Decoder) -> Result<usize, ReadFailure> {
-        let (mut numbers, hazards) = (HashMap::<u128, u32>::default(), self.hazards.clone());
+        let mut numbers = HashMap::<u128, u32>::default();
+        let hazards = self.hazards.clone();
         let mut of_skeletons = vec![0; self.readings.len()];
         for (number, reading) in of_skeletons.iter_mut().zip(&self.readings) {
             let (Some(reading), next) = (reading, numbers.len() as u32 + 1) else { continue };
@@ -277,8 +278,8 @@ impl<'c> LineSources<'c> {
 
     /// The row's skeleton, with examples for the needed fields and a single byte in the other slots.
     fn example(&self, row: usize) -> Option<Vec<u8>> {
-        let (skeleton, reading) =
-            (self.fields.skeleton(self.fields.of_rows()[row] as usize), self.reading(row)?);
+        let skeleton = self.fields.skeleton(self.fields.of_rows()[row] as usize);
+        let reading = self.reading(row)?;
         let mut values: Vec<Option<&[u8]>> = vec![None; skeleton.columns().len()];
         for (place, field) in reading.fields.iter().enumerate() {
             values[field.slot] = self.sources.get(&SourceId::new(place, field))?.example(row);

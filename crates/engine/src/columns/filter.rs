@@ -59,7 +59,8 @@ impl ColumnFilter {
         };
         let mut codes =
             all.codes.take().map_or_else(|| vec![0; rows.len()], |codes| codes_of(codes, Some(&rows)));
-        let (mut table, mut end) = (OutcomeTable::new(all.count), 0);
+        let mut table = OutcomeTable::new(all.count);
+        let mut end = 0;
         for one in &planned.streams {
             let start = end;
             end += rows[start..].partition_point(|row| *row < one.first_row.saturating_add(one.rows));
@@ -71,7 +72,8 @@ impl ColumnFilter {
                 if all.key(0, row).is_none() {
                     return Ok(KEPT);
                 }
-                let (example, mut work) = (all.example(row), Row::within(self.now, budget));
+                let example = all.example(row);
+                let mut work = Row::within(self.now, budget);
                 input_row(&one.stream, Timestamp::EPOCH, &example.line, &example.metadata, example.level)
                     .load_into(&mut work);
                 let is_kept = self.stages.run(&mut work);

@@ -83,7 +83,8 @@ impl Readings {
         selected: SelectedRows<'_>,
         budget: &Arc<QueryBudget>,
     ) -> Vec<Option<Arc<Reading>>> {
-        let (mut readings, mut bytes) = (Vec::with_capacity(fields.skeletons().len()), None);
+        let mut readings = Vec::with_capacity(fields.skeletons().len());
+        let mut bytes = None;
         let is_used = selected.used_codes(fields.of_rows(), fields.skeletons().len());
         for (skeleton, is_used) in fields.skeletons().zip(is_used) {
             if !is_used {
@@ -117,8 +118,9 @@ fn read(
     bytes: &[ByteSet],
     budget: &Arc<QueryBudget>,
 ) -> Option<Arc<Reading>> {
-    let (line, mut reading, mut signature) =
-        (MarkedLine::new(skeleton, bytes)?, Reading::default(), Xxh3::new());
+    let line = MarkedLine::new(skeleton, bytes)?;
+    let mut reading = Reading::default();
+    let mut signature = Xxh3::new();
     let mut found = Vec::new();
     for parser in &plan.parsers {
         budget.check().ok()?;
@@ -181,7 +183,8 @@ fn add_fields(
 impl<'a> MarkedLine<'a> {
     /// `None` if the literal text could be taken for a marker, also after its escapes are resolved.
     fn new(skeleton: Skeleton<'a>, bytes: &'a [ByteSet]) -> Option<Self> {
-        let (mut text, mut starts) = (Vec::new(), Vec::new());
+        let mut text = Vec::new();
+        let mut starts = Vec::new();
         for (number, piece) in skeleton.pieces().enumerate() {
             if let Some(slot) = number.checked_sub(1) {
                 text.extend_from_slice(MARKER);
@@ -205,7 +208,8 @@ impl<'a> MarkedLine<'a> {
         hazards: &mut Vec<u8>,
         budget: &Arc<QueryBudget>,
     ) -> Option<Labels> {
-        let (kind, literal) = (self.skeleton.kind(), self.skeleton.text());
+        let kind = self.skeleton.kind();
+        let literal = self.skeleton.text();
         match (&parser.kind, kind) {
             (ParserKind::Json | ParserKind::JsonPaths, SkeletonKind::Json)
             | (ParserKind::PlainLogfmt | ParserKind::Logfmt, SkeletonKind::Logfmt) => {
@@ -235,7 +239,8 @@ impl<'a> MarkedLine<'a> {
         let first_pair = memchr::memchr2(b'=', b'"', &self.text).unwrap_or(0);
         let prefix = memchr::memrchr(b' ', &self.text[..first_pair]).unwrap_or(0);
         let is_plain = |(slot, column): (usize, u32)| {
-            let (bytes, blanks) = (&self.bytes[column as usize], 0..=b' ');
+            let bytes = &self.bytes[column as usize];
+            let blanks = 0..=b' ';
             let has_blank = self.starts[slot + 1] > prefix && blanks.into_iter().any(|byte| bytes.has(byte));
             !has_blank && !b"=\"\\".iter().any(|byte| bytes.has(*byte))
         };
@@ -246,13 +251,16 @@ impl<'a> MarkedLine<'a> {
     fn captures(&self, parts: &[PatternPart], plan: &FieldPlan) -> Option<Labels> {
         let is_needed =
             |part: &PatternPart| matches!(part, PatternPart::Capture(name) if plan.position(name).is_some());
-        let (mut labels, mut from, mut parts) = (Vec::new(), SkeletonOffset::default(), parts);
+        let mut labels = Vec::new();
+        let mut from = SkeletonOffset::default();
+        let mut parts = parts;
         if let [PatternPart::Literal(literal), behind @ ..] = parts {
             let first = self.skeleton.piece(0);
             if !first.starts_with(literal) {
                 return (!literal.starts_with(first)).then_some(labels);
             }
-            (from.byte, parts) = (literal.len(), behind);
+            from.byte = literal.len();
+            parts = behind;
         }
         while parts.iter().any(is_needed) {
             let literal =
@@ -271,7 +279,8 @@ impl<'a> MarkedLine<'a> {
                 labels.push((name.clone(), self.text[self.range(from, end)].to_vec()));
             }
             let Some(end) = end else { break };
-            (from, parts) = (SkeletonOffset { byte: end.byte + literal.len(), ..end }, &parts[2..]);
+            from = SkeletonOffset { byte: end.byte + literal.len(), ..end };
+            parts = &parts[2..];
         }
         Some(labels)
     }

@@ -186,8 +186,8 @@ impl<'c> Source<'c> {
         is_used: Option<&[bool]>,
         is_as_stored: impl Fn(&[u8]) -> bool,
     ) -> Result<Entries, BudgetError> {
-        let (mut entries, is_unwrapped) =
-            (Entries::default(), self.label.is_some_and(NeededLabel::is_unwrapped));
+        let mut entries = Entries::default();
+        let is_unwrapped = self.label.is_some_and(NeededLabel::is_unwrapped);
         for (index, text) in texts.enumerate() {
             let text = text.filter(|_| is_used.is_none_or(|is_used| is_used[index]));
             // A regex can take long for a single value.
@@ -279,7 +279,8 @@ fn spread<T: Copy>(
     let Some(last) = codes.map_or(of_entries.len(), <[u32]>::len).checked_sub(1) else { return };
     let mut next = 0;
     for (out, skeleton) in out.iter_mut().zip(skeletons) {
-        let ((has_column, is_wanted), value) = (uses[*skeleton as usize], last.min(next));
+        let (has_column, is_wanted) = uses[*skeleton as usize];
+        let value = last.min(next);
         let entry = codes.map_or(value, |codes| codes[value] as usize);
         *out = std::hint::select_unpredictable(is_wanted, of_entries[entry], *out);
         next += usize::from(has_column);

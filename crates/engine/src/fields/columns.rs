@@ -68,8 +68,10 @@ pub(super) fn count_columns(
         all: Vec::new(),
         of_rows: vec![None; stored.chunk.rows()],
     };
-    let (mut pair_counts, mut unparsed) = (Vec::<HashMap<&[u8], u64>>::new(), Vec::new());
-    let (mut pairs, mut pair_names) = (Vec::new(), Vec::<&str>::new());
+    let mut pair_counts = Vec::<HashMap<&[u8], u64>>::new();
+    let mut unparsed = Vec::new();
+    let mut pairs = Vec::new();
+    let mut pair_names = Vec::<&str>::new();
     for (of_stream, rows) in stored.split_by_stream(selected) {
         let stream = &of_stream.stream;
         for label in stream.labels().iter() {
@@ -106,8 +108,8 @@ pub(super) fn count_columns(
 impl<'c> Layouts<'c> {
     fn number_names(&mut self, stream: &'c KnownStream, pair_names: &[&'c str]) -> usize {
         let labels = stream.labels().iter().map(|label| &*label.name);
-        let (names, next) =
-            (labels.chain([""]).chain(pair_names.iter().copied()).collect(), self.names.len());
+        let names = labels.chain([""]).chain(pair_names.iter().copied()).collect();
+        let next = self.names.len();
         *self.names.entry(names).or_insert(next)
     }
 
@@ -172,7 +174,8 @@ fn read_layout(
     parsers: &Parsers,
     counter: &mut FieldCounter,
 ) -> Result<Layout, EvalError> {
-    let (mut text, mut columns) = (Vec::new(), Vec::new());
+    let mut text = Vec::new();
+    let mut columns = Vec::new();
     let parser = skeleton.and_then(|skeleton| match skeleton.kind() {
         SkeletonKind::Json => Some(FieldSource::Json),
         SkeletonKind::Logfmt => Some(FieldSource::Logfmt),
@@ -216,7 +219,8 @@ fn read_layout(
 
 /// Returns each value of the slots with the number of its rows, or `None` if the column is too short.
 fn count_values<'v>(values: &'v Values, slots: &[FieldSlot]) -> Option<Vec<(&'v [u8], u64)>> {
-    let (entries, selected) = (&values.entries, slots.iter().flat_map(|slot| &slot.selected));
+    let entries = &values.entries;
+    let selected = slots.iter().flat_map(|slot| &slot.selected);
     if let Some(codes) = &values.codes {
         let mut counts = vec![0_u64; entries.len()];
         for index in selected {

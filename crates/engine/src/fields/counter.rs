@@ -194,7 +194,8 @@ impl FieldCounter {
         texts: Vec<(&'t [u8], u64)>,
         value_of: impl Fn(&'t [u8]) -> Cow<'t, [u8]>,
     ) {
-        let (has_many, mut skipped) = (texts.len() > self.capacity, 0);
+        let has_many = texts.len() > self.capacity;
+        let mut skipped = 0;
         for (text, rows) in texts {
             let value = value_of(text);
             // Texts may become equal when they are cut or unescaped, and an invalid escape makes a value empty.
@@ -216,7 +217,8 @@ impl FieldCounter {
         if value.is_empty() {
             return;
         }
-        let (field, value) = (&mut self.fields[number], &value[..value.len().min(MAX_TEXT_BYTES)]);
+        let field = &mut self.fields[number];
+        let value = &value[..value.len().min(MAX_TEXT_BYTES)];
         field.rows += rows;
         if let Some(count) = field.values.get_mut(value) {
             count.rows += rows;
@@ -319,8 +321,8 @@ mod tests {
             (30_000, false, false),
             (30_000, true, false),
         ] {
-            let (mut counters, mut want) =
-                (vec![new_counter(), new_counter()], HashMap::<String, u64>::default());
+            let mut counters = vec![new_counter(), new_counter()];
+            let mut want = HashMap::<String, u64>::default();
             for chunk in 0..6_u64 {
                 let counter = &mut counters[chunk as usize % 2];
                 let field = counter.find_field("a", FieldSource::Logfmt, Vec::new).unwrap();
@@ -350,7 +352,8 @@ mod tests {
 
     #[test]
     fn memory_is_bounded() {
-        let (mut counter, padding) = (new_counter(), "x".repeat(2 * MAX_TEXT_BYTES));
+        let mut counter = new_counter();
+        let padding = "x".repeat(2 * MAX_TEXT_BYTES);
         for row in 0..30 {
             for name in 0..=MAX_FIELDS {
                 if let Some(field) = counter.find_field(&name.to_string(), FieldSource::Logfmt, Vec::new) {

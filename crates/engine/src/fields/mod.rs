@@ -55,7 +55,9 @@ impl FieldQuery {
         now: Timestamp,
         budget: &Arc<QueryBudget>,
     ) -> Result<Self, EvalError> {
-        let (start, end, direction) = (Timestamp::MIN, Timestamp::MAX, Direction::Forward);
+        let start = Timestamp::MIN;
+        let end = Timestamp::MAX;
+        let direction = Direction::Forward;
         let params = LogParams { start, end, direction, limit: usize::MAX, interval: Span::ZERO, now };
         let limits = EvalLimits { max_series: 0, max_range: None, max_memory: budget.limit() };
         let logs = LogQuery::new(expr, params, &limits)?.within(budget);
@@ -83,7 +85,8 @@ impl FieldQuery {
 
     /// Counts rows that are not stored in chunks. They must not contain copies of each other.
     pub fn read_rows(&self, rows: &[LooseRow<'_>], counter: &mut FieldCounter) -> Result<(), EvalError> {
-        let (mut selected, mut contested) = (Vec::new(), Vec::new());
+        let mut selected = Vec::new();
+        let mut contested = Vec::new();
         let mut work = Row::within(self.now, &self.budget);
         for LooseRow { row, is_contested, .. } in rows {
             row.load_into(&mut work);

@@ -102,7 +102,8 @@ impl Parsers {
             Syntax::QuotedLogfmt => (&self.logfmt, "v=\"", "\""),
             Syntax::BareLogfmt => (&self.logfmt, "v=", ""),
         };
-        let (labels, line) = (Labels::default(), [before.as_bytes(), text, after.as_bytes()].concat());
+        let labels = Labels::default();
+        let line = [before.as_bytes(), text, after.as_bytes()].concat();
         let mut work = self.new_row();
         work.load(&labels, Timestamp::EPOCH, &line);
         parser.run(&mut work);

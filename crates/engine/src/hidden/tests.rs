@@ -13,12 +13,14 @@ fn segment(hours: i64) -> (Segment, bytes::Bytes) {
         let stream = builder.stream(&labels.parse().unwrap()).unwrap();
         for hour in 1..=hours {
             let timestamp = NOW.minus(Span::from_hours(hour));
-            let (line, user) = (format!("hour {hour}"), (hour % 2).to_string());
+            let line = format!("hour {hour}");
+            let user = (hour % 2).to_string();
             let row = Row { timestamp, line: line.as_bytes(), metadata: &[("user", &user)], level: None };
             builder.push(stream, &row, None).unwrap();
         }
     }
-    let (id, uploader) = (SegmentId::from_u128(1), NodeId::from_u128(2));
+    let id = SegmentId::from_u128(1);
+    let uploader = NodeId::from_u128(2);
     let provenance = Provenance::fresh(id, uploader);
     let bytes: bytes::Bytes = builder.finish(provenance, Effort::Fresh).unwrap().bytes.into();
     (Segment::open(&bytes, bytes.len() as u64).unwrap(), bytes)
@@ -33,7 +35,8 @@ fn retention(hours: i64, of_b: i64) -> Retention {
 }
 
 fn delete(id: u128, query: &str, hours: Range<i64>) -> DeletedRows {
-    let (start, end) = (NOW.minus(Span::from_hours(hours.end)), NOW.minus(Span::from_hours(hours.start)));
+    let start = NOW.minus(Span::from_hours(hours.end));
+    let end = NOW.minus(Span::from_hours(hours.start));
     DeletedRows::new(DeleteRequestId::from_u128(id), query, (start, end)).unwrap()
 }
 
@@ -41,7 +44,8 @@ fn delete(id: u128, query: &str, hours: Range<i64>) -> DeletedRows {
 fn visible(hidden: HiddenRows, applied: &[u128]) -> [Vec<i64>; 2] {
     let applied: Vec<DeleteRequestId> = applied.iter().map(|id| DeleteRequestId::from_u128(*id)).collect();
     let (segment, bytes) = segment(8);
-    let (mut hider, mut decoder) = (RowHider::new(Arc::new(hidden)), Decoder::new());
+    let mut hider = RowHider::new(Arc::new(hidden));
+    let mut decoder = Decoder::new();
     let mut found = [Vec::new(), Vec::new()];
     let chunk = segment.chunk_of(&bytes, 0, Columns::ALL).unwrap();
     for run in chunk.streams(&mut decoder).unwrap().to_vec() {
@@ -99,12 +103,14 @@ fn ranges_without_hidden_rows_are_known() {
 fn try_visible(filter: RowFilter, budget: &Arc<QueryBudget>) -> Vec<Result<usize, String>> {
     let delete = DeletedRows::of(DeleteRequestId::from_u128(1), Arc::new(filter), (Timestamp::EPOCH, NOW));
     let mut hider = RowHider::new(Arc::new(HiddenRows::new(None, NOW, vec![delete]))).within(budget);
-    let ((segment, bytes), mut decoder) = (segment(8), Decoder::new());
+    let (segment, bytes) = segment(8);
+    let mut decoder = Decoder::new();
     let chunk = segment.chunk_of(&bytes, 0, Columns::ALL).unwrap();
     let mut found = Vec::new();
     for run in chunk.streams(&mut decoder).unwrap().to_vec() {
         let id = segment.index().stream_id(run.stream).unwrap();
-        let (visibility, mut rows) = (hider.stream(id, || segment.index().labels(run.stream)).unwrap(), 0);
+        let visibility = hider.stream(id, || segment.index().labels(run.stream)).unwrap();
+        let mut rows = 0;
         let done = hider
             .visible(&visibility, &chunk, run.range(), &[], &mut decoder, &mut |part| rows += part.len());
         assert!(done.is_ok() || rows == 0);

@@ -77,7 +77,8 @@ impl LogQuery {
             None
         };
         let order = OrderColumns { times, stamps };
-        let (mut remaining, mut block_rows) = (ranked.as_slice(), FIRST_BLOCK_ROWS);
+        let mut remaining = ranked.as_slice();
+        let mut block_rows = FIRST_BLOCK_ROWS;
         // Other threads may lower the last rank at any time.
         while let Some(next) = remaining.first()
             && next.rank <= self.last_rank()
@@ -85,7 +86,8 @@ impl LogQuery {
             let (block, rest) = remaining.split_at(block_rows.min(remaining.len()));
             self.read_block(rows, block, order, pages, decoder, entries)?;
             self.publish_rank(entries);
-            (remaining, block_rows) = (rest, block_rows * 4);
+            remaining = rest;
+            block_rows = block_rows * 4;
         }
         Ok(())
     }

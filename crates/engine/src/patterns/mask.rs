@@ -43,7 +43,8 @@ pub(super) fn mask_line(line: &[u8], fields: &[String], mask: &mut Vec<u8>) {
                 let is_open =
                     |value: &[u8]| is_json(line) && (value.starts_with(b"[") || value.contains(&b'}'));
                 let ends_open = pairs.last().is_some_and(|pair| is_open(&line[pair.value.clone()]));
-                let (mut text, mut copied) = (Vec::with_capacity(line.len()), 0);
+                let mut text = Vec::with_capacity(line.len());
+                let mut copied = 0;
                 for value in pairs.into_iter().map(|pair| pair.value) {
                     if !value.is_empty() && !message.as_ref().is_some_and(|kept| value.contains(&kept.start))
                     {
@@ -96,7 +97,8 @@ fn word_end(text: &[u8], start: usize) -> usize {
 
 /// The words of a mask, including placeholders.
 pub(super) fn find_words(mask: &[u8]) -> Vec<Range<usize>> {
-    let (mut words, mut at) = (Vec::new(), 0);
+    let mut words = Vec::new();
+    let mut at = 0;
     while at < mask.len() {
         let end = word_end(mask, at);
         if at < end {

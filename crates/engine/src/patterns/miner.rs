@@ -61,9 +61,11 @@ struct CountedWord<'m> {
 
 /// Replaces the words that vary by placeholders. Many masks are equal afterwards.
 pub(super) fn generalize(masks: &mut [CountedMask], budget: &Arc<QueryBudget>) -> Result<(), BudgetError> {
-    let (mut split, mut memory) = (Vec::with_capacity(masks.len()), Memory::of(budget));
+    let mut split = Vec::with_capacity(masks.len());
+    let mut memory = Memory::of(budget);
     for (index, mask) in masks.iter_mut().enumerate() {
-        let (text, rows) = (std::mem::take(&mut mask.text), mask.rows());
+        let text = std::mem::take(&mut mask.text);
+        let rows = mask.rows();
         let mut words = find_words(&text);
         words.retain(|word| text.get(word.end) != Some(&b'='));
         memory.take(size_of::<SplitMask>() + size_of_val(words.as_slice()) + 2 * text.len())?;
@@ -123,7 +125,8 @@ fn split_group<'m>(group: &[&'m SplitMask]) -> Option<Vec<Vec<&'m SplitMask>>> {
 fn statement_words<'m>(group: &[&'m SplitMask], at: usize) -> Option<Vec<CountedWord<'m>>> {
     let mut words: Vec<CountedWord<'m>> = Vec::new();
     for mask in group.iter().copied() {
-        let (word, rows) = (mask.word(at), mask.rows);
+        let word = mask.word(at);
+        let rows = mask.rows;
         match words.iter().position(|counted| counted.word == word) {
             Some(known) => words[known].rows += rows,
             None if words.len() == MAX_WORDS => return None,
@@ -145,9 +148,11 @@ impl SplitMask {
 
     /// Whether at least half of the words are equal, not counting placeholders. Both masks must have the same layout.
     fn is_similar(&self, other: &Self) -> bool {
-        let (mut equal, mut compared) = (0, 0);
+        let mut equal = 0;
+        let mut compared = 0;
         for at in 0..self.words.len() {
-            let (own, others) = (self.word(at), other.word(at));
+            let own = self.word(at);
+            let others = other.word(at);
             if own != PLACEHOLDER && others != PLACEHOLDER {
                 equal += usize::from(own == others);
                 compared += 1;
@@ -158,7 +163,8 @@ impl SplitMask {
 
     /// The mask with placeholders at some positions. With all of them, it is the layout.
     fn replace_words(&self, is_replaced: impl Fn(usize) -> bool) -> Vec<u8> {
-        let (mut text, mut copied) = (Vec::with_capacity(self.text.len()), 0);
+        let mut text = Vec::with_capacity(self.text.len());
+        let mut copied = 0;
         for (at, word) in self.words.iter().enumerate() {
             if is_replaced(at) {
                 text.extend_from_slice(&self.text[copied..word.start]);

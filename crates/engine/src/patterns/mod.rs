@@ -89,7 +89,8 @@ impl PatternQuery {
             remaining = self.count_by_skeleton(&remaining, &masks, times, &mut levels, counts)?;
         }
         if !remaining.is_empty() {
-            let (lines, mut mask) = (chunk.pick_lines(&remaining, decoder)?, Vec::new());
+            let lines = chunk.pick_lines(&remaining, decoder)?;
+            let mut mask = Vec::new();
             for (index, row) in remaining.iter().enumerate() {
                 mask_line(lines.get(index), &self.message_fields, &mut mask);
                 let step = self.step_start(times[*row as usize]);
@@ -115,10 +116,12 @@ impl PatternQuery {
                 remaining.push(*row);
                 continue;
             };
-            let (level, step) = (levels.get(*row as usize), self.step_start(times[*row as usize]));
+            let level = levels.get(*row as usize);
+            let step = self.step_start(times[*row as usize]);
             *cells.entry(Cell { key, level, step }).or_default() += 1;
         }
-        let (mut cells, mut mask) = (Vec::from_iter(cells), Vec::new());
+        let mut cells = Vec::from_iter(cells);
+        let mut mask = Vec::new();
         cells.sort_unstable();
         for same in cells.chunk_by(|(one, _), (next, _)| one.key == next.key && one.level == next.level) {
             let Cell { key, level, .. } = same[0].0;

@@ -53,7 +53,8 @@ impl<'a> SkeletonMasks<'a> {
             fields.skeletons().map(|skeleton| Example::of(skeleton, message_fields)).collect();
         let columns: BTreeSet<u32> = examples.iter().filter_map(|one| Some(one.message?.column)).collect();
         let skeleton_of_rows = fields.of_rows();
-        let (mut message_of_rows, mut messages) = (vec![0; skeleton_of_rows.len()], BTreeMap::new());
+        let mut message_of_rows = vec![0; skeleton_of_rows.len()];
+        let mut messages = BTreeMap::new();
         for column in columns {
             let values = fields.values(column, decoder)?;
             let has_column = fields.users(column);
@@ -89,7 +90,9 @@ impl<'a> SkeletonMasks<'a> {
 
 impl Example {
     fn of(skeleton: Skeleton<'_>, message_fields: &[String]) -> Self {
-        let (mut line, mut slots, mut columns) = (Vec::new(), Vec::new(), skeleton.columns());
+        let mut line = Vec::new();
+        let mut slots = Vec::new();
+        let mut columns = skeleton.columns();
         for piece in skeleton.pieces() {
             line.extend_from_slice(piece);
             if let Some(column) = columns.next() {

@@ -5,7 +5,8 @@ use proptest::prelude::*;
 use super::*;
 
 fn mine(lines: &[String], memory: ByteSize) -> Result<Vec<(String, u64)>, EvalError> {
-    let (fields, mut mask) = (["log".to_owned(), "msg".to_owned()], Vec::new());
+    let fields = ["log".to_owned(), "msg".to_owned()];
+    let mut mask = Vec::new();
     let mut counts = PatternCounts::new(&QueryBudget::new(memory));
     for line in lines {
         mask_line(line.as_bytes(), &fields, &mut mask);

@@ -62,7 +62,8 @@ impl RowValues for ChunkValues<'_> {
             SourceKind::Level => Ok(pick_texts(self.chunk.levels(self.decoder)?, rows)),
             SourceKind::Field => self.read_field(name, rows),
             SourceKind::Line => {
-                let (lines, mut column) = (self.chunk.pick_lines(rows, self.decoder)?, TextColumn::default());
+                let lines = self.chunk.pick_lines(rows, self.decoder)?;
+                let mut column = TextColumn::default();
                 (0..rows.len()).for_each(|index| push_value(&mut column, Some(lines.get(index))));
                 Ok(column)
             }
@@ -73,11 +74,13 @@ impl RowValues for ChunkValues<'_> {
 
 impl ChunkValues<'_> {
     fn read_streams(&self, rows: &[u32], value_of: impl Fn(&KnownStream) -> Option<String>) -> TextColumn {
-        let (mut column, mut codes) = (TextColumn::default(), HashMap::<String, u32>::default());
+        let mut column = TextColumn::default();
+        let mut codes = HashMap::<String, u32>::default();
         let mut last: Option<(&KnownStream, u32)> = None;
         column.codes.reserve(rows.len());
         for one in &self.rows.streams {
-            let (start, end) = (column.codes.len(), one.first_row.saturating_add(one.rows));
+            let start = column.codes.len();
+            let end = one.first_row.saturating_add(one.rows);
             let count = rows[start..].partition_point(|row| *row < end);
             if count == 0 {
                 continue;
@@ -102,7 +105,8 @@ impl ChunkValues<'_> {
         if let Some([(_, only)]) = metadata.columns().map(Iterator::collect::<Vec<_>>).as_deref() {
             return Ok(pick_texts(only, rows));
         }
-        let (mut column, mut pairs) = (TextColumn::default(), Vec::new());
+        let mut column = TextColumn::default();
+        let mut pairs = Vec::new();
         for row in rows {
             pairs.clear();
             metadata.add_pairs(*row as usize, &mut pairs);
@@ -113,7 +117,8 @@ impl ChunkValues<'_> {
 
     fn read_all_metadata(&mut self, rows: &[u32]) -> Result<TextColumn, ReadFailure> {
         let metadata = self.chunk.metadata(|_| true, Some(rows), self.decoder)?;
-        let (mut column, mut pairs) = (TextColumn::default(), Vec::new());
+        let mut column = TextColumn::default();
+        let mut pairs = Vec::new();
         for row in rows {
             metadata.add_pairs(*row as usize, &mut pairs);
             push_value(&mut column, Some(to_object(pairs.drain(..)).as_bytes()));
@@ -143,7 +148,8 @@ impl ChunkValues<'_> {
                         add_field(&mut column, Some(Field::new(values.entries.get(entry), quoting)))
                     });
                     for (code, row) in column.codes.iter_mut().zip(rows) {
-                        let (row, skeleton) = (*row as usize, fields.of_rows()[*row as usize] as usize);
+                        let row = *row as usize;
+                        let skeleton = fields.of_rows()[row] as usize;
                         *code =
                             select_unpredictable(is_wanted[skeleton], codes[entries[row] as usize], *code);
                     }
@@ -165,7 +171,8 @@ impl ChunkValues<'_> {
     fn choose_methods(&mut self, fields: Fields<'_>, name: &str, rows: &[u32]) -> Vec<Method> {
         let mut is_used = vec![false; fields.skeletons().len()];
         rows.iter().for_each(|row| is_used[fields.of_rows()[*row as usize] as usize] = true);
-        let (mut methods, mut bytes) = (Vec::new(), None);
+        let mut methods = Vec::new();
+        let mut bytes = None;
         for (skeleton, is_used) in fields.skeletons().zip(is_used) {
             methods.push(match skeleton.kind() {
                 _ if !is_used => Method::Skip,
@@ -217,7 +224,9 @@ fn text_method(skeleton: Skeleton<'_>, bytes: &[ByteSet]) -> Method {
 
 /// By row: the entry of its value in the column, or any entry if it has none. `None` if the column is damaged.
 fn entries_of_rows(fields: Fields<'_>, column: u32, values: &Values<'_>) -> Option<Vec<u32>> {
-    let (users, last, mut next) = (fields.users(column), values.len().checked_sub(1)?, 0);
+    let users = fields.users(column);
+    let last = values.len().checked_sub(1)?;
+    let mut next = 0;
     let entry_of = |skeleton: &u32| {
         let position = last.min(next);
         next += usize::from(users[*skeleton as usize]);
@@ -254,7 +263,8 @@ fn add_entries(
 }
 
 fn pick_texts(texts: &OptionalTexts, rows: &[u32]) -> TextColumn {
-    let (mut column, entries) = (TextColumn::default(), rows.iter().map(|row| texts.codes()[*row as usize]));
+    let mut column = TextColumn::default();
+    let entries = rows.iter().map(|row| texts.codes()[*row as usize]);
     let add = |entry| texts.text_of(entry).map_or(0, |text| column.add_entry(text));
     let codes = add_entries(texts.code_count(), entries.clone(), rows, texts.codes().len(), add);
     TextColumn { codes: entries.map(|entry| codes[entry as usize]).collect(), ..column }

@@ -167,7 +167,8 @@ impl TableQuery {
 
     /// Adds rows that are not stored in chunks. They must not contain copies of each other.
     pub fn read_rows(&self, rows: &[LooseRow<'_>], partial: &mut PartialTable) -> Result<(), EvalError> {
-        let (mut passed, mut work) = (Vec::new(), Row::within(self.now, &self.budget));
+        let mut passed = Vec::new();
+        let mut work = Row::within(self.now, &self.budget);
         for (number, LooseRow { row, .. }) in (0..).zip(rows) {
             if !self.stages.is_empty() {
                 row.load_into(&mut work);
@@ -205,7 +206,8 @@ impl TableQuery {
             let stored = StoredRows::new(rows, &passed, chunk, decoder)?;
             passed = stored.filter(passed, &self.stages, true, (self.now, &self.budget), decoder)?;
         }
-        let (places, budget) = (&mut partial.places, &*self.budget);
+        let places = &mut partial.places;
+        let budget = &*self.budget;
         let mut values = ChunkValues { rows, chunk, times, decoder, places, budget };
         let mut selected =
             self.select(passed, &mut values, self.tests.iter().filter(|test| !test.is_line_filter))?;
@@ -312,6 +314,7 @@ fn first_columns(question: &TableQuestion, stages: &Pipeline, line_filters: &Lin
     }
     let mut first_sources = question.columns.iter().filter_map(|column| column.sources.first());
     let lines = !line_filters.is_empty() || first_sources.any(|source| source.kind() == SourceKind::Line);
-    let (metadata_names, levels) = (has(SourceKind::Metadata), has(SourceKind::Level));
+    let metadata_names = has(SourceKind::Metadata);
+    let levels = has(SourceKind::Level);
     ColumnSet { times: true, lines, wide: lines, metadata_names, levels, ..ColumnSet::default() }
 }

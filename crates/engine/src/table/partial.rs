@@ -143,8 +143,9 @@ impl PartialTable {
             };
         }
         // Rows can share a large value, of which each of their groups gets a copy.
-        let (mut groups, mut key, mut copies) =
-            (vec![UNKNOWN; count], Vec::new(), Memory::of(self.memory.budget()));
+        let mut groups = vec![UNKNOWN; count];
+        let mut key = Vec::new();
+        let mut copies = Memory::of(self.memory.budget());
         for (group, tally) in groups.iter_mut().zip(tallies).filter(|(_, tally)| tally.rows > 0) {
             let row = tally.example as usize;
             write_key(&mut key, tally.first.checked_div_euclid(step).unwrap_or(0), keys, row);
@@ -155,7 +156,8 @@ impl PartialTable {
                     self.add_group(&key, keys, row, tally.first)
                 }
             };
-            let (open, group) = (&mut self.open, *group as usize);
+            let open = &mut self.open;
+            let group = *group as usize;
             open.counts[group] += u64::from(tally.rows);
             open.times_ns[group] = open.times_ns[group].min(tally.first);
             open.last_times_ns[group] = open.last_times_ns[group].max(tally.last);
@@ -168,7 +170,8 @@ impl PartialTable {
     }
 
     fn add_group(&mut self, key: &[u8], keys: &[&TextColumn], row: usize, time: i64) -> u32 {
-        let (open, number) = (&mut self.open, self.groups.len() as u32);
+        let open = &mut self.open;
+        let number = self.groups.len() as u32;
         self.groups.insert(key.into(), number);
         open.times_ns.push(time);
         open.last_times_ns.push(time);
@@ -209,7 +212,8 @@ fn number_steps(times: &[i64], step: i64) -> (Vec<u32>, usize) {
     }
     let (first, last) =
         times.iter().fold((i64::MAX, i64::MIN), |(first, last), time| (first.min(*time), last.max(*time)));
-    let (start, length) = (first.saturating_sub(first.rem_euclid(step)), step.unsigned_abs());
+    let start = first.saturating_sub(first.rem_euclid(step));
+    let length = step.unsigned_abs();
     let number_of = |time: i64| time.wrapping_sub(start).cast_unsigned() / length;
     if number_of(last) < times.len() as u64 {
         return (times.iter().map(|time| number_of(*time) as u32).collect(), number_of(last) as usize + 1);

@@ -23,7 +23,9 @@ pub fn parse_filter(filter: &str) -> Result<LogExpr, ParseError> {
 
 /// Only its selector, its needles and its first line filters hold for the scan. Its other stages must not run.
 pub fn table_selection(question: &TableQuestion, filter: &LogExpr) -> LogExpr {
-    let (mut matchers, mut pipeline, mut by_value) = (filter.matchers.clone(), Vec::new(), Vec::new());
+    let mut matchers = filter.matchers.clone();
+    let mut pipeline = Vec::new();
+    let mut by_value = Vec::new();
     for condition in &question.conditions {
         let column = question.columns.get(condition.column as usize);
         let Some(column) = column.filter(|column| column.extract.is_none()) else { continue };
@@ -80,7 +82,8 @@ fn stream_matcher(sources: &[Source], texts: &[String]) -> Option<Matcher> {
     }
     let mut matcher = any_of(&label.name, texts);
     if !others.is_empty() {
-        (matcher.op, matcher.value) = (MatchOp::Regex, alternatives(texts) + "|");
+        matcher.op = MatchOp::Regex;
+        matcher.value = alternatives(texts) + "|";
     }
     Some(matcher)
 }
@@ -91,7 +94,8 @@ fn label_stages(sources: &[Source], texts: &[String]) -> Option<Vec<Stage>> {
     if texts.iter().any(|text| text.starts_with(['{', '['])) {
         return None;
     }
-    let (mut stages, mut names) = (Vec::new(), Vec::new());
+    let mut stages = Vec::new();
+    let mut names = Vec::new();
     for source in sources {
         match source.kind() {
             SourceKind::Label | SourceKind::Metadata => names.push(source.name.as_str()),

@@ -32,7 +32,8 @@ fn selections_keep_rows_that_have_a_value_elsewhere() {
     let check = |kinds: &[SourceKind], condition: &Condition, expected: &str| {
         let sources =
             kinds.iter().map(|kind| Source { kind: (*kind).into(), name: "app".to_owned() }).collect();
-        let (columns, conditions) = (vec![TableColumn { sources, extract: None }], vec![condition.clone()]);
+        let columns = vec![TableColumn { sources, extract: None }];
+        let conditions = vec![condition.clone()];
         let question = TableQuestion { columns, conditions, ..TableQuestion::default() };
         let selection = table_selection(&question, &parse_filter("").unwrap());
         assert_eq!(selection, parse_filter(expected).unwrap(), "{kinds:?}");
@@ -56,8 +57,10 @@ fn loose_rows_share_the_labels_of_their_stream() {
     use larch_types::{Labels, PushStamp, RowOrder, StreamId};
     let labels = ["a", "b"].map(|app| Labels::from_pairs([("app", app)]).unwrap());
     let loose = |number: u32| {
-        let (labels, timestamp) = (&labels[number as usize % 2], Timestamp::from_nanos(number.into()));
-        let (stream, order) = (StreamId::of(labels), RowOrder { timestamp, stamp: PushStamp(0), index: 0 });
+        let labels = &labels[number as usize % 2];
+        let timestamp = Timestamp::from_nanos(number.into());
+        let stream = StreamId::of(labels);
+        let order = RowOrder { timestamp, stamp: PushStamp(0), index: 0 };
         let row = larch_logql::InputRow { stream, labels, order, line: b"", metadata: &[], level: None };
         LooseRow { stream: number % 2, row, is_contested: false, is_tied: false }
     };

@@ -85,7 +85,8 @@ impl Selected {
         if !is_kept.contains(&false) {
             return;
         }
-        let (mut kept, mut count) = (vec![0; is_kept.len()], 0);
+        let mut kept = vec![0; is_kept.len()];
+        let mut count = 0;
         for (index, is_kept) in (0_u32..).zip(is_kept) {
             kept[count] = index;
             count += usize::from(*is_kept);
@@ -103,8 +104,9 @@ pub(super) fn column_bytes(column: &TextColumn) -> usize {
 
 /// Many values have the same match, and then share its entry.
 fn extract_all(column: &TextColumn, regex: &Regex, budget: &QueryBudget) -> Result<TextColumn, EvalError> {
-    let (mut extracted, mut known, mut codes) =
-        (TextColumn::default(), HashMap::<&str, u32>::default(), vec![0]);
+    let mut extracted = TextColumn::default();
+    let mut known = HashMap::<&str, u32>::default();
+    let mut codes = vec![0];
     for code in 1..=column.ends.len() as u32 {
         // A regex can take long for a single value.
         budget.check()?;
@@ -118,7 +120,8 @@ fn extract_all(column: &TextColumn, regex: &Regex, budget: &QueryBudget) -> Resu
 
 /// `more` has a row for each NULL of the column.
 fn fill_nulls(column: &mut TextColumn, more: &TextColumn) {
-    let (entries, bytes) = (column.ends.len() as u32, column.entries.len() as u32);
+    let entries = column.ends.len() as u32;
+    let bytes = column.entries.len() as u32;
     column.entries.push_str(&more.entries);
     column.kinds.resize(column.ends.len(), EntryKind::Unspecified.into());
     column.kinds.extend(&more.kinds);
@@ -186,7 +189,8 @@ impl RowValues for LooseValues<'_> {
     }
 
     fn read(&mut self, source: &Source, rows: &[u32]) -> Result<TextColumn, EvalError> {
-        let (mut column, name) = (TextColumn::default(), source.name.as_str());
+        let mut column = TextColumn::default();
+        let name = source.name.as_str();
         // Labels can be a thousand times as large as a row.
         let mut of_streams = HashMap::<u32, u32>::default();
         for row in rows {

@@ -16,7 +16,8 @@ fn rows<'r>(labels: &'r Labels, lines: &'r [String]) -> Vec<InputRow<'r>> {
     for (second, line) in lines.iter().enumerate() {
         let timestamp = Timestamp::from_secs(second as i64 + 1);
         let order = RowOrder { timestamp, stamp: PushStamp(0), index: 0 };
-        let (stream, line) = (StreamId::of(labels), line.as_bytes());
+        let stream = StreamId::of(labels);
+        let line = line.as_bytes();
         rows.push(InputRow { stream, labels, order, line, metadata: &[], level: None });
     }
     rows
@@ -63,7 +64,8 @@ fn fails_on_too_many_series_while_reading() {
 
 #[test]
 fn stopped_query_reads_no_more_rows() {
-    let (pool, stop) = (MemoryPool::new(ByteSize::gib(1)), StopFlag::default());
+    let pool = MemoryPool::new(ByteSize::gib(1));
+    let stop = StopFlag::default();
     let budget = QueryBudget::of_pool(ByteSize::gib(1), &pool, stop.clone());
     let query = r#"count_over_time({app="a"} | logfmt [1h])"#;
     assert_eq!(read(query, &LIMITS, Some(&budget)), Ok(()));

@@ -143,7 +143,10 @@ impl Rng {
 }
 
 fn line(rng: &mut Rng, form: usize) -> String {
-    let (n, m, k, id) = (rng.digits(), rng.digits(), rng.digits(), rng.id());
+    let n = rng.digits();
+    let m = rng.digits();
+    let k = rng.digits();
+    let id = rng.id();
     let word = rng.one_of(&["info", "error"]);
     let method = rng.one_of(&["GET", "POST"]);
     let name = rng.one_of(&["status", "user", "k1"]);
@@ -153,7 +156,9 @@ fn line(rng: &mut Rng, form: usize) -> String {
             r#"{{"a":{{"b":{n},"c":[{m},{{"d":{k}}}]}},"status":{m},"took":{n}.5,"size":"{n}KB","req":{{"user":"u{m}"}}}}"#
         ),
         2 => {
-            let (n, m, k) = (rng.below(2), rng.below(2), rng.below(2));
+            let n = rng.below(2);
+            let m = rng.below(2);
+            let k = rng.below(2);
             match rng.below(2) {
                 0 => format!(r#"{{"user":{k},"status":{n},"status":{m},"user_extracted":{m}}}"#),
                 _ => format!(r#"{{"status":{n},"user_extracted":{m},"user":{k},"user":{n}}}"#),
@@ -191,7 +196,8 @@ fn line(rng: &mut Rng, form: usize) -> String {
 /// second half, so no row is contested.
 fn rows(rng: &mut Rng, forms: &[usize]) -> Vec<HeldRow> {
     let forms: Vec<usize> = (0..1 + rng.below(3)).map(|_| forms[rng.below(forms.len())]).collect();
-    let (first_stream, streams) = (rng.below(STREAMS.len()), 1 + rng.below(3));
+    let first_stream = rng.below(STREAMS.len());
+    let streams = 1 + rng.below(3);
     let has_extras = rng.below(3) == 0;
     let mut rows = Vec::new();
     for number in 0..240_i64 {
@@ -250,7 +256,8 @@ fn run(
 
 #[test]
 fn matches_the_reference_on_lines_of_few_forms() {
-    let (mut total, mut rows) = ([0_u64; 3], 0);
+    let mut total = [0_u64; 3];
+    let mut rows = 0;
     for seed in 0..600_u64 {
         let (forms, stages) = &FAMILIES[(seed as usize % 4).saturating_sub(1)];
         let forms: Vec<usize> = forms.clone().collect();
@@ -288,10 +295,12 @@ fn all_queries_are_valid() {
 
 #[test]
 fn matches_the_reference_on_values_from_slots() {
-    let (mut total, mut rows) = (0, 0);
+    let mut total = 0;
+    let mut rows = 0;
     for seed in 0..200_u64 {
         run(seed, &VALUED, &mut |rng| rng.one_of(&VALUES).to_owned(), &mut |_, by_columns| {
-            (total, rows) = (total + by_columns, rows + 240);
+            total = total + by_columns;
+            rows = rows + 240;
         });
     }
     assert!(total * 4 > rows, "evaluated by columns: {total} of {rows} rows");

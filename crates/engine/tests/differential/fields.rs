@@ -28,7 +28,8 @@ const LINES: [&str; 8] = [
 const METADATA: [&[(&str, &str)]; 3] = [&[], &[("trace", "abc")], &[("app", "other"), ("pod", "p")]];
 
 fn count(query: &str, read: impl FnOnce(&FieldQuery, &mut FieldCounter)) -> FieldCounts {
-    let (expr, budget) = (parse_log(query).expect(query), QueryBudget::new(ByteSize::mib(64)));
+    let expr = parse_log(query).expect(query);
+    let budget = QueryBudget::new(ByteSize::mib(64));
     let query = FieldQuery::new(&expr, BTreeSet::new(), Timestamp::EPOCH, &budget).expect("a valid query");
     let mut counter = query.new_counter();
     read(&query, &mut counter);

@@ -64,7 +64,8 @@ impl<'r> Layout<'r> {
         )?;
         let mut all = covered;
         for (row, _) in &self.loose {
-            let (stream, time) = (streams.of(row.stream, &row.labels).place, row.time.nanos());
+            let stream = streams.of(row.stream, &row.labels).place;
+            let time = row.time.nanos();
             all.push(Coverage { stream, source: u32::MAX, first: time, last: time });
         }
         // The querier knows only the first and last time of each source.
@@ -83,8 +84,8 @@ impl<'r> Layout<'r> {
             for number in 0..segment.chunks().len() as u32 {
                 turn += 1;
                 let rows = self.chunk_rows(segment, number, &mut streams, &overlaps);
-                let (out, mut needed) =
-                    (&mut accumulators[turn % threads], query.columns_to_read(ranges, &rows));
+                let out = &mut accumulators[turn % threads];
+                let mut needed = query.columns_to_read(ranges, &rows);
                 let has_metadata =
                     segment.directory(number).all_pages().any(|page| page.column == Column::Shapes);
                 if query.read_index(ranges, &rows, has_metadata, out)? {
@@ -126,7 +127,8 @@ impl<'r> Layout<'r> {
         // Each chunk counts as a source: chunks have no copies, but the order of their rows can matter.
         let mut all = self.covered_by(&mut streams, |_, number| number);
         for (row, _) in &self.loose {
-            let (stream, time) = (streams.of(row.stream, &row.labels).place, row.time.nanos());
+            let stream = streams.of(row.stream, &row.labels).place;
+            let time = row.time.nanos();
             all.push(Coverage { stream, source: u32::MAX, first: time, last: time });
         }
         let overlaps = Overlaps::of(all);
@@ -183,7 +185,8 @@ impl<'r> Layout<'r> {
 
     /// `source_of` gets the number of the segment and the number of the chunk among all chunks.
     fn covered_by(&self, streams: &mut Streams, source_of: impl Fn(u32, u32) -> u32) -> Vec<Coverage> {
-        let (mut covered, mut chunk) = (Vec::new(), 0);
+        let mut covered = Vec::new();
+        let mut chunk = 0;
         for (source, (segment, _)) in self.segments.iter().enumerate() {
             for (number, info) in segment.chunks().enumerate() {
                 let source = source_of(source as u32, chunk);
@@ -191,7 +194,8 @@ impl<'r> Layout<'r> {
                 for run in spans(segment, number as u32) {
                     let labels = segment.index().labels(run.0).expect("labels");
                     let stream = streams.of(StreamId::of(&labels), &labels).place;
-                    let (first, last) = (info.first_time.nanos(), info.last_time.nanos());
+                    let first = info.first_time.nanos();
+                    let last = info.last_time.nanos();
                     covered.push(Coverage { stream, source, first, last });
                 }
             }
@@ -234,13 +238,16 @@ impl<'r> Layout<'r> {
         streams: &mut Streams,
         overlaps: &Overlaps,
     ) -> ChunkRows {
-        let (mut of_streams, mut finder) = (Vec::new(), RowFinder::new(segment));
+        let mut of_streams = Vec::new();
+        let mut finder = RowFinder::new(segment);
         for (ordinal, span) in spans(segment, number) {
             let labels = segment.index().labels(ordinal).expect("labels");
             let stream = streams.of(StreamId::of(&labels), &labels);
             let SpanPlace { first_row, line_bytes } = finder.place(ordinal, &span).expect("a place");
-            let (contested, rows) = (overlaps.of_stream(stream.place).cloned(), span.rows);
-            let (first, last) = (span.first_time.nanos(), span.last_time.nanos());
+            let contested = overlaps.of_stream(stream.place).cloned();
+            let rows = span.rows;
+            let first = span.first_time.nanos();
+            let last = span.last_time.nanos();
             of_streams.push(StreamRows {
                 stream,
                 first_row,
@@ -261,7 +268,8 @@ fn merge_coverage(covered: Vec<Coverage>) -> Vec<Coverage> {
     let mut ranges: HashMap<(u32, u32), Coverage> = HashMap::new();
     for one in covered {
         let known = ranges.entry((one.stream, one.source)).or_insert(one);
-        (known.first, known.last) = (known.first.min(one.first), known.last.max(one.last));
+        known.first = known.first.min(one.first);
+        known.last = known.last.max(one.last);
     }
     ranges.into_values().collect()
 }
@@ -301,7 +309,8 @@ fn build(id: u8, rows: &[(&HeldRow, u128)]) -> (Segment, Bytes) {
         let stamp = RowStamp { stamp: PushStamp(*stamp), index: 0 };
         builder.push(stream, &shown, Some(stamp)).expect("a row");
     }
-    let (id, uploader) = (SegmentId::from_u128(id.into()), NodeId::from_u128(1));
+    let id = SegmentId::from_u128(id.into());
+    let uploader = NodeId::from_u128(1);
     let provenance = Provenance::fresh(id, uploader);
     let bytes = Bytes::from(builder.finish(provenance, Effort::Fresh).expect("a segment").bytes);
     (Segment::open(&bytes, bytes.len() as u64).expect("a valid segment"), bytes)

@@ -71,7 +71,8 @@ pub(crate) fn check(
     let Ok(log) = parse_log(text) else { return Ok(()) };
     // The engine expects that the caller has selected the streams.
     let rows = &select_rows(&log.matchers, rows);
-    let (found, want) = (engine(text, params, rows, threads)?, reference(text, params, rows));
+    let found = engine(text, params, rows, threads)?;
+    let want = reference(text, params, rows);
     let (answers, unread, copies) = COVERED.get();
     let left = found.as_ref().map_or(0, |(_, unread)| *unread);
     let has_copies = u64::from(rows.iter().any(|row| row.copies.len() > 1));

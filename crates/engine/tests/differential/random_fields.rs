@@ -136,7 +136,8 @@ fn rows(templates: &[String], metadata: Option<Index>, limit: usize, mut seed: u
         seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         (seed >> 33) as usize % bound
     };
-    let (mut rows, words) = (Vec::new(), 1 + below(WORDS.len()));
+    let mut rows = Vec::new();
+    let words = 1 + below(WORDS.len());
     for number in 0..ROWS {
         let mut line = String::new();
         for c in templates[below(templates.len())].chars() {
@@ -167,7 +168,8 @@ fn rows(templates: &[String], metadata: Option<Index>, limit: usize, mut seed: u
 fn check_lines(query: &str, line: fn(usize) -> String) {
     let mut rows = rows(&[String::new()], None, 1, 0);
     rows.iter_mut().enumerate().for_each(|(number, row)| row.line = line(number).into_bytes());
-    let (start, end) = (Timestamp::EPOCH, Timestamp::from_secs(SECONDS));
+    let start = Timestamp::EPOCH;
+    let end = Timestamp::from_secs(SECONDS);
     assert!(
         metrics::check(query, Steps::at(end), &rows, (start, end), 1).expect("equal answers") > 0,
         "{query}"
@@ -197,7 +199,9 @@ proptest! {
         limit in select(&[2_usize, 9, 300][..]),
         seed in any::<u64>(),
     ) {
-        let (rows, start, end) = (rows(&templates, metadata, limit, seed), Timestamp::EPOCH, Timestamp::from_secs(SECONDS));
+        let rows = rows(&templates, metadata, limit, seed);
+        let start = Timestamp::EPOCH;
+        let end = Timestamp::from_secs(SECONDS);
         let steps = Steps::range(Timestamp::from_secs(5), end, Span::from_secs(9)).expect("steps");
         let params = LogParams { start, end, direction: Direction::Backward, limit: ROWS, interval: Span::ZERO, now: start };
         for (metric, log) in queries {

@@ -20,7 +20,8 @@ static TWO_COLONS: LazyLock<memmem::Finder<'static>> = LazyLock::new(|| memmem::
 pub(super) fn find_emails(findings: &mut Findings<'_, '_>, rule: usize) {
     let text = findings.text;
     for at in memchr_iter(b'@', &text.bytes) {
-        let (start, end) = (local_start(text, at), domain_end(text, at + 1));
+        let start = local_start(text, at);
+        let end = domain_end(text, at + 1);
         let mut parts = text.bytes[at + 1..end].rsplitn(2, |byte| *byte == b'.');
         let (Some(top), Some(_)) = (parts.next(), parts.next()) else { continue };
         // `react@18.2.0` has no domain.
@@ -80,7 +81,8 @@ pub(super) fn find_ips(findings: &mut Findings<'_, '_>, rule: usize) {
     }
     searched = 0;
     for at in memchr_iter(b':', &text.bytes) {
-        let (before, after) = (text.before(at), text.byte(at + 1));
+        let before = text.before(at);
+        let after = text.byte(at + 1);
         if at >= searched && (after == b':' || (before.is_ascii_hexdigit() && after.is_ascii_hexdigit())) {
             searched = text.run_end(at, |byte| byte.is_ascii_hexdigit() || b":.".contains(&byte));
             let run = text.run_start(at, |byte| byte.is_ascii_hexdigit())..searched;
@@ -149,7 +151,8 @@ fn ipv6_in(text: &Unescaped<'_>, run: Range<usize>) -> Option<Range<usize>> {
         return None;
     }
     let is_word = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_';
-    let (mut start, end) = (run.start, text.run_start(run.end, |byte| byte == b'.'));
+    let mut start = run.start;
+    let end = text.run_start(run.end, |byte| byte == b'.');
     if is_word(text.before(start)) {
         start = text.run_end(start, |byte| byte != b':') + 1;
     }

@@ -102,8 +102,10 @@ fn card_end(findings: &Findings<'_, '_>, start: usize) -> Option<usize> {
     if is_joined(text.bytes[..start].iter().rev().copied()) {
         return None;
     }
-    let (mut digits, mut count) = ([0; MAX_DIGITS], 0);
-    let (mut at, mut found) = (start, None);
+    let mut digits = [0; MAX_DIGITS];
+    let mut count = 0;
+    let mut at = start;
+    let mut found = None;
     loop {
         let end = text.run_end(at, |byte| byte.is_ascii_digit());
         let group = &text.bytes[at..end];

@@ -30,11 +30,13 @@ pub(super) fn pair_at(text: &Unescaped<'_>, bracket: usize) -> Option<Assignment
         |at: usize| Some(at + usize::from(text.byte(at) == b'b')).filter(|at| is_quote(text.byte(*at)));
     // `get('token', 'none')` is a call.
     let first = quote_at(blanks_end(text, bracket + 1)).filter(|_| !is_name_byte(text.before(bracket)))?;
-    let (name, quote) = (first + 1..text.run_end(first + 1, is_name_byte), text.bytes[first]);
+    let name = first + 1..text.run_end(first + 1, is_name_byte);
+    let quote = text.bytes[first];
     if !text.bytes[name.end..].starts_with(&[quote, b',']) {
         return None;
     }
-    let (separator, from) = (name.end + 1, blanks_end(text, name.end + 2));
+    let separator = name.end + 1;
+    let from = blanks_end(text, name.end + 2);
     let is_pair = match quote_at(from) {
         Some(opener) => is_last_element(text, opener),
         None => b"])".contains(&text.byte(text.run_end(from, |byte| byte.is_ascii_digit()))),
@@ -44,7 +46,8 @@ pub(super) fn pair_at(text: &Unescaped<'_>, bracket: usize) -> Option<Assignment
 
 /// `["password","email","name"]` is a list of names.
 fn is_last_element(text: &Unescaped<'_>, opener: usize) -> bool {
-    let (quote, depth) = (text.bytes[opener], text.depth(opener));
+    let quote = text.bytes[opener];
+    let depth = text.depth(opener);
     let mut quotes = memchr_iter(quote, &text.bytes[opener + 1..]).map(|offset| opener + 1 + offset);
     quotes.find(|at| text.depth(*at) <= depth).is_none_or(|closer| text.byte(closer + 1) != b',')
 }
@@ -54,7 +57,8 @@ pub(super) fn find_curl_passwords(findings: &mut Findings<'_, '_>, rule: usize) 
     let text = findings.text;
     let mut starts = CURL.find_iter(&text.bytes).peekable();
     let Some(mut read) = starts.peek().copied() else { return };
-    let (mut quotes, mut commands) = (OpenQuotes::default(), CurlCommands::default());
+    let mut quotes = OpenQuotes::default();
+    let mut commands = CurlCommands::default();
     for at in memchr_iter(b'-', &text.bytes) {
         let Some(option) = (at >= read).then(|| user_option_at(text, at)).flatten() else { continue };
         while let Some(start) = starts.next_if(|start| *start < at) {

@@ -61,7 +61,9 @@ struct RuleRegex {
 
 impl Finder {
     pub(crate) fn new(rules: &[IngestRule]) -> Result<Self, InvalidRule> {
-        let (mut names, mut regexes, mut literals) = (Names::default(), Vec::new(), Vec::new());
+        let mut names = Names::default();
+        let mut regexes = Vec::new();
+        let mut literals = Vec::new();
         let mut patterns: Vec<(BuiltInPattern, RuleSet)> = Vec::new();
         for (place, rule) in rules.iter().enumerate() {
             for pattern in &rule.patterns {
@@ -120,7 +122,8 @@ impl Finder {
 
     pub(crate) fn find_without_regexes(&self, findings: &mut Findings<'_, '_>, rules: RuleSet) {
         self.names.find(findings, rules, |naming| self.strictest(naming));
-        let (mut tokens, mut passwords) = (None, None);
+        let mut tokens = None;
+        let mut passwords = None;
         for (pattern, naming) in &self.patterns {
             let Some(rule) = self.strictest(*naming & rules) else { continue };
             match pattern {

@@ -94,7 +94,8 @@ impl Names {
             return;
         }
         // Searches ignore only the case of ASCII.
-        let (lower, upper) = (name.to_lowercase(), name.to_uppercase());
+        let lower = name.to_lowercase();
+        let upper = name.to_uppercase();
         let capitalized: String = upper.chars().take(1).chain(lower.chars().skip(1)).collect();
         for spelling in [lower, upper, capitalized] {
             self.add(&spelling, false, rule);
@@ -295,7 +296,8 @@ impl Names {
                 Overlap::Whole(_) if name.is_built_in && is_test_result(text, assignment) => false,
                 Overlap::Whole(start) => name.may_start_at(written, start),
                 Overlap::Tail(rest) if !name.is_built_in && rest < name.letters.len() => {
-                    let (letters, start) = (&name.letters[..rest], assignment.name.start);
+                    let letters = &name.letters[..rest];
+                    let start = assignment.name.start;
                     // `patient[name]=`.
                     (text.before(start) == b'[' && ends_with_parts(&text.bytes[..start], letters))
                         || is_below(letters, parents.outermost, text, parents.at(text, assignment.separator))

@@ -162,7 +162,8 @@ impl Reader<'_, '_> {
 
     /// The position of the closing quote. A string that was cut ends with the string around it.
     fn string_end(&self, opener: usize) -> usize {
-        let (quote, depth) = (self.text.bytes[opener], self.text.depth(opener));
+        let quote = self.text.bytes[opener];
+        let depth = self.text.depth(opener);
         let closes = |at: &usize| match self.text.bytes[*at] {
             byte if byte == quote => self.text.depth(*at) <= depth && !self.is_inner_quote(*at),
             _ => self.ends_outer_string(*at),
@@ -172,14 +173,16 @@ impl Reader<'_, '_> {
 
     /// The apostrophe of `'it's'`, or a quote that was escaped before it was encoded: `%5C%22`.
     fn is_inner_quote(&self, at: usize) -> bool {
-        let (text, depth) = (self.text, self.text.depth(at));
+        let text = self.text;
+        let depth = self.text.depth(at);
         let is_encoded = |before: &usize| text.bytes[*before] == b'\\' && text.depth(*before) == depth;
         let is_escaped = depth > 0 && (0..at).rev().take_while(is_encoded).count() % 2 == 1;
         is_escaped || (text.bytes[at] == b'\'' && text.byte(at + 1).is_ascii_alphanumeric())
     }
 
     fn brackets_end(&self, from: usize) -> usize {
-        let (mut at, mut level) = (from, 0);
+        let mut at = from;
+        let mut level = 0;
         while at < self.text.bytes.len() && !self.ends_outer_string(at) {
             match self.text.bytes[at] {
                 b'[' | b'{' | b'(' => level += 1,
@@ -213,10 +216,13 @@ impl Reader<'_, '_> {
 
     /// The end of `a="b c", d=e`. The equals signs at the end of base64 start no parameter.
     fn parameters_end(&self, from: usize) -> usize {
-        let (text, mut start, mut end) = (self.text, from, from);
+        let text = self.text;
+        let mut start = from;
+        let mut end = from;
         loop {
             let equals = text.run_end(start, is_name_byte);
-            let (value, first) = (equals + 1, text.byte(equals + 1));
+            let value = equals + 1;
+            let first = text.byte(equals + 1);
             if equals == start || text.byte(equals) != b'=' || b"\0=, ".contains(&first) {
                 return end;
             }

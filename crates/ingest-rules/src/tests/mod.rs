@@ -326,11 +326,13 @@ fn sampling_keeps_its_share_and_whole_traces() {
     let rule = |keep| {
         compile(json!([{"name": "s", "action": "sample", "selector": "{}", "keep": keep, "by": "trace_id"}]))
     };
-    let (tenth, half) = (rule(0.1), rule(0.5));
+    let tenth = rule(0.1);
+    let half = rule(0.5);
     let keeps = |rules, nanos, line: &str, metadata: &[(&str, &str)]| {
         verdict(rules, nanos, line, metadata).unwrap() == Verdict::Keep
     };
-    let (mut traces, mut rows) = (0, 0);
+    let mut traces = 0;
+    let mut rows = 0;
     for number in 0..2000 {
         let id = format!("{number:x}");
         let is_kept = keeps(&tenth, 1, &format!("trace_id={id} n=1"), &[]);
@@ -350,8 +352,8 @@ fn a_row_that_cannot_be_searched_is_an_error() {
     assert_eq!(verdict(&large, 1, &"-".repeat(4 << 20), &[]), Err(RuleError::TooCostly("large".to_owned())));
 
     // Each match makes this regex read to the end of the line.
-    let (slow, labels) =
-        (compile(json!([{"name": "s", "action": "redact", "regex": "a.*b|a"}])), Labels::default());
+    let slow = compile(json!([{"name": "s", "action": "redact", "regex": "a.*b|a"}]));
+    let labels = Labels::default();
     let mut run = RuleRun::new(&slow, "acme", &|| true);
     let stream = run.stream(&labels, RuleSet::default()).unwrap();
     let row = IncomingRow { timestamp: Timestamp::EPOCH, line: &[b'a'; 10_000], metadata: &[] };

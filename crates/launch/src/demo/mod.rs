@@ -120,7 +120,8 @@ impl Demo {
 
     async fn run(&self, scope: &Scope) -> Result<(), String> {
         let env = &self.client.host.env;
-        let (seed, started) = (env.random.next_u64(), env.clock.now());
+        let seed = env.random.next_u64();
+        let started = env.clock.now();
         let invent = env.compute(move || {
             let mut shop = Shop::new(seed, started);
             let pushes = Vec::from_iter(shop.run_until(started).chunks(LINES_PER_PUSH).map(encode_push));
@@ -133,7 +134,8 @@ impl Demo {
         for group in RULE_GROUPS {
             self.client.post("/loki/api/v1/rules/shop", "application/yaml", group.into()).await?;
         }
-        let (client, live) = (self.client.clone(), scope.child());
+        let client = self.client.clone();
+        let live = scope.child();
         *self.scope.lock() = Some(live.clone());
         scope.spawn("demo", async move {
             live.until_cancelled(Box::pin(client.push_live(shop))).await;

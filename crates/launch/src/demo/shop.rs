@@ -65,7 +65,8 @@ impl Shop {
 
     /// The lines of all visits that began since the last call and before `end`.
     pub(super) fn run_until(&mut self, end: Timestamp) -> Vec<Line> {
-        let (random, mut lines) = (&self.random, Vec::new());
+        let random = &self.random;
+        let mut lines = Vec::new();
         while self.next_visit < end {
             let age = (self.started.since(self.next_visit).as_secs_f64() as i64).max(0);
             let is_in_incident = INCIDENT.contains(&age);
@@ -91,7 +92,8 @@ impl Shop {
 
 impl Visit<'_> {
     fn run(mut self) {
-        let (began, product) = (self.time, self.pick(&PRODUCTS));
+        let began = self.time;
+        let product = self.pick(&PRODUCTS);
         let (method, path, status) = if self.chance(if self.is_in_incident { 50 } else { 20 }) {
             ("POST", "/api/checkout".to_owned(), self.order(product))
         } else if self.chance(30) {
@@ -158,12 +160,14 @@ impl Visit<'_> {
     }
 
     fn order(&mut self, sku: &str) -> u16 {
-        let (id, items) = (format!("ord-{}", 100_000 + self.random.below(900_000)), 1 + self.random.below(4));
+        let id = format!("ord-{}", 100_000 + self.random.below(900_000));
+        let items = 1 + self.random.below(4);
         let total = format!("{}.90", items * (4 + self.random.below(40)));
         let order =
             format!(r#""order_id":"{id}","items":{items},"total":{total},"user_id":{}"#, self.user_id);
         self.json("checkout", "info", "order received", &order);
-        let (left, warehouse) = (self.random.below(120), self.pick(&["leipzig", "lyon", "malmo"]));
+        let left = self.random.below(120);
+        let warehouse = self.pick(&["leipzig", "lyon", "malmo"]);
         let (level, message) = if left < 5 { ("warn", "stock is low") } else { ("info", "items reserved") };
         self.logfmt("inventory", level, message, &format!("sku={sku} warehouse={warehouse} left={left}"));
         match self.pay(&id, &total) {
@@ -213,7 +217,8 @@ impl Visit<'_> {
     }
 
     fn confirm(&mut self, order_id: &str) {
-        let (time, id) = (self.clock("%Y-%m-%d %H:%M:%S%.3f"), &self.request_id);
+        let time = self.clock("%Y-%m-%d %H:%M:%S%.3f");
+        let id = &self.request_id;
         let text = if self.chance(6) {
             format!(
                 "{time} ERROR [{id}] OrderMails - Cannot send the confirmation of {order_id}\n{STACK_TRACE}"
@@ -239,7 +244,8 @@ impl Visit<'_> {
 
     fn write(&mut self, service: &'static str, level: Option<&'static str>, text: String) {
         self.wait(0..2);
-        let (pod, trace_id) = (self.random.below(2), self.trace_id.clone());
+        let pod = self.random.below(2);
+        let trace_id = self.trace_id.clone();
         self.lines.push(Line { service, pod, time: self.time, text, trace_id, level });
     }
 
@@ -279,7 +285,8 @@ mod tests {
                 lines.iter().filter(|line| (ago(minutes.end)..ago(minutes.start)).contains(&line.time));
             during.filter(|line| line.service == "payments" && line.text.contains(text)).count()
         };
-        let (errors, broken) = (count(5..9, r#""level":"error""#), count(5..9, "be decrypted"));
+        let errors = count(5..9, r#""level":"error""#);
+        let broken = count(5..9, "be decrypted");
         assert!(broken > 300 && broken * 100 > errors * 95, "{broken} of {errors}");
         assert_eq!(count(9..26 * 60, "be decrypted") + count(0..4, "be decrypted"), 0);
         assert!(count(9..26 * 60, "2.4.0") * 15 < count(9..26 * 60, "2.3.7"));

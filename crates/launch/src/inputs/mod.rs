@@ -34,7 +34,8 @@ pub(crate) fn front(settings: &ServerSettings) -> Guard {
     let prefix = settings.http_path_prefix.trim_end_matches('/').to_owned();
     let origins = Arc::new(PushOrigins::new(&settings.push_origins));
     Arc::new(move |request, next| {
-        let (route, origins) = (route_of(&request, &prefix), Arc::clone(&origins));
+        let route = route_of(&request, &prefix);
+        let origins = Arc::clone(&origins);
         match route.as_str() {
             route if origins::ROUTES.contains(&route) => {
                 Box::pin(async move { origins.serve(request, next).await })

@@ -212,7 +212,8 @@ impl Reload {
     fn lost_redactions(&self, new: &Overrides) -> Vec<(TenantId, String)> {
         let mut lost = Vec::new();
         for tenant in &self.tenants {
-            let (old, kept) = (self.limits.limits(tenant), &new.limits(tenant).ingest_rules);
+            let old = self.limits.limits(tenant);
+            let kept = &new.limits(tenant).ingest_rules;
             for rule in old.ingest_rules.iter().filter(|rule| rule.action.hides_values()) {
                 if !kept.iter().any(|other| other.name == rule.name && other.action.hides_values()) {
                     lost.push((tenant.clone(), rule.name.clone()));

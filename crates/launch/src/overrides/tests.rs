@@ -13,8 +13,8 @@ fn tenant(name: &str) -> TenantId {
 
 /// The defaults of all tenants from the text of `limits_config`.
 fn base(limits_config: &str) -> Base {
-    let (nothing, limits_node) =
-        (Node::empty_map(Origin::Default), parse_yaml("larch.yaml", limits_config).unwrap());
+    let nothing = Node::empty_map(Origin::Default);
+    let limits_node = parse_yaml("larch.yaml", limits_config).unwrap();
     Base {
         limits: larch_config::read_over(&nothing, &limits_node, &IgnoredKeys::default(), "limits_config")
             .unwrap()
@@ -198,7 +198,8 @@ fn reports_settings_without_effect_once_per_tenant() {
         let paths = reload.take_unreported(without_effect(text)).into_iter().map(|problem| problem.path);
         paths.collect::<Vec<_>>()
     };
-    let (a, b) = ("overrides.a.cardinality_limit", "overrides.b.cardinality_limit");
+    let a = "overrides.a.cardinality_limit";
+    let b = "overrides.b.cardinality_limit";
     assert_eq!(reported("overrides: {a: {cardinality_limit: 8}}"), [a]);
     assert_eq!(reported("overrides: {a: {cardinality_limit: 9}, b: {cardinality_limit: 9}}"), [b]);
     assert_eq!(reported("overrides: {b: {cardinality_limit: 9}}"), Vec::<String>::new());

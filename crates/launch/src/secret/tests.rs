@@ -196,8 +196,8 @@ fn a_process_without_the_secret_says_why_it_waits() {
 fn an_old_cluster_is_never_open_with_access_control() {
     run(1, async |world| {
         add_ingester(&world).await;
-        let (scope, settings) =
-            (Scope::default(), SharedSettings { has_access: true, ..SharedSettings::default() });
+        let scope = Scope::default();
+        let settings = SharedSettings { has_access: true, ..SharedSettings::default() };
         let secrets = start_from(settings, &world, &scope, "configured", "bucket").await;
         secrets.members.set_others(vec![ingester(true)]);
         world.env.sleep(Duration::from_mins(2)).await;

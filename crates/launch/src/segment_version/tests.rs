@@ -80,7 +80,8 @@ fn the_newest_format_waits_for_all_members() {
 fn an_old_member_that_restarts_begins_the_wait_again() {
     run(1, async |world| {
         register(&world, 1).await;
-        let (scope, new) = (Scope::default(), member(Ingester, 1, Active, 2));
+        let scope = Scope::default();
+        let new = member(Ingester, 1, Active, 2);
         let gate = start(&world, &scope, true, vec![new.clone()]).await;
         assert_eq!(version_after(&gate, 40).await, V1);
         gate.members.set_others(vec![new.clone(), member(Querier, 7, Active, 0)]);

@@ -123,10 +123,13 @@ impl Target {
         Box::pin(copy_keys(local, &self.store, &mut totals))
             .await
             .map_err(|error| format!("{task} has failed: {error}"))?;
-        let (tenants, throttle) = (self.tenants(local).await?, Throttle::new(1, LOG_PROGRESS_EVERY));
+        let tenants = self.tenants(local).await?;
+        let throttle = Throttle::new(1, LOG_PROGRESS_EVERY);
         for (index, tenant) in tenants.iter().enumerate() {
             let mut tell = |CopyTotals { copied, present, remaining, .. }: CopyTotals| {
-                let (done, number, count) = (copied + present, index + 1, tenants.len());
+                let done = copied + present;
+                let number = index + 1;
+                let count = tenants.len();
                 let text =
                     format!("{task}: tenant {number} of {count}, object {done} of {}", done + remaining);
                 if throttle.admit(self.env.clock.monotonic()).is_some() {
@@ -166,7 +169,8 @@ impl Target {
     }
 
     fn refusal(&self, previous: &Previous) -> String {
-        let (old, new) = (&previous.location, &self.location);
+        let old = &previous.location;
+        let new = &self.location;
         let (source, hint) = match is_directory(old) {
             true => (old.as_str(), ""),
             false => ("OLD.yaml", ", where OLD.yaml is the previous configuration"),

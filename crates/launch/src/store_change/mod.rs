@@ -106,7 +106,8 @@ impl StoreCheck {
         if previous.is_none() {
             self.target.held.release();
         }
-        let (target, inner) = (self.target.clone(), scope.clone());
+        let target = self.target.clone();
+        let inner = scope.clone();
         scope.spawn("store-check", async move {
             let work = async {
                 if let Some(previous) = previous {

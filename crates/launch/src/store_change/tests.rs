@@ -56,7 +56,8 @@ impl Site {
         for kind in [DocumentKind::Rules, DocumentKind::Alerts] {
             self.store(location).put(&document(kind), location.to_owned().into()).await.unwrap();
         }
-        let (query, time) = (r#"{app="a"}"#.to_owned(), Timestamp::from_secs(1));
+        let query = r#"{app="a"}"#.to_owned();
+        let time = Timestamp::from_secs(1);
         let request = NewDelete { query, start: Timestamp::EPOCH, end: time, created: time };
         self.deletes(location)
             .create(&tenant(), self.world.env.new_delete_request_id(), request)
@@ -80,9 +81,10 @@ impl Site {
         };
         let dir: Arc<dyn Dir> = Arc::new(self.world.wal_dir.clone());
         let open_dir: OpenDir = Arc::new(move |_: &Path| Ok(Arc::clone(&dir)));
-        let (data_directory, default_directories) = ("wal".to_owned(), vec![LOCAL.to_owned()]);
-        let (check, scope) =
-            (StoreCheck { target, open_dir, data_directory, default_directories }, Scope::default());
+        let data_directory = "wal".to_owned();
+        let default_directories = vec![LOCAL.to_owned()];
+        let check = StoreCheck { target, open_dir, data_directory, default_directories };
+        let scope = Scope::default();
         let result = check.start(&scope).await.map_err(|error| error.to_string());
         Started { check, scope, result }
     }
@@ -115,7 +117,8 @@ fn a_local_store_is_uploaded_once_whenever_the_process_dies() {
                 if !was_ready {
                     site.run(BUCKET, "").await.unwrap();
                 }
-                let (bucket, rule) = (site.store(BUCKET), document(DocumentKind::Rules));
+                let bucket = site.store(BUCKET);
+                let rule = document(DocumentKind::Rules);
                 assert_eq!(bucket.get(&rule, 100).await.unwrap(), LOCAL, "after {calls} calls");
                 assert_eq!(bucket.get(&document(DocumentKind::Alerts), 100).await.unwrap(), LOCAL);
                 let requests = site.deletes(BUCKET).of(&tenant(), Duration::ZERO).await.unwrap().len();
@@ -190,8 +193,8 @@ fn nothing_is_read_from_the_bucket_while_the_upload_waits_for_a_repair() {
     run(1, async |world| {
         let site = Site::new(world);
         site.fill(LOCAL).await;
-        let (local, log) =
-            (site.store(LOCAL), Key::document(&tenant(), DocumentKind::Deletes, &["log", "0"]).unwrap());
+        let local = site.store(LOCAL);
+        let log = Key::document(&tenant(), DocumentKind::Deletes, &["log", "0"]).unwrap();
         let intact = local.get(&log, 1000).await.unwrap();
         local.put(&log, "damaged".into()).await.unwrap();
         let started = site.start(BUCKET, "").await;

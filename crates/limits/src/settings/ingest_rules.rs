@@ -136,7 +136,8 @@ impl IngestRule {
     }
 
     fn check_unused_keys(&self) -> Result<(), InvalidSetting> {
-        let (samples, hides) = (self.action == IngestAction::Sample, self.action.hides_values());
+        let samples = self.action == IngestAction::Sample;
+        let hides = self.action.hides_values();
         for (key, is_unset, is_used) in [
             ("keep", self.keep == 0.0, samples),
             ("by", self.by.is_empty(), samples),

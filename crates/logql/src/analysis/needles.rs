@@ -98,7 +98,8 @@ impl LabelNeedle {
 
 /// The needles of each filter, in the order of the pipeline.
 pub fn filter_needles(pipeline: &[Stage]) -> Vec<FilterNeedles<'_>> {
-    let (mut all, mut earlier) = (Vec::new(), EarlierStages::default());
+    let mut all = Vec::new();
+    let mut earlier = EarlierStages::default();
     let mut groups_left = MAX_GROUPS;
     for stage in pipeline {
         let needles = match stage {
@@ -125,7 +126,8 @@ pub fn filter_needles(pipeline: &[Stage]) -> Vec<FilterNeedles<'_>> {
 
 /// The needles of all filters: texts of the line, and groups of label values.
 pub fn pipeline_needles(pipeline: &[Stage]) -> (RequiredNeedles, Vec<Vec<LabelNeedle>>) {
-    let (mut line, mut labels) = (RequiredNeedles::default(), Vec::new());
+    let mut line = RequiredNeedles::default();
+    let mut labels = Vec::new();
     for filter in filter_needles(pipeline) {
         match filter.needles {
             Ok(NeedleKind::Line(required)) => line.0.extend(required.0),
@@ -243,7 +245,8 @@ fn of_matcher(matcher: &Matcher, earlier: &EarlierStages<'_>) -> Result<Vec<Labe
     if earlier.formatted.contains(name) {
         return Err(NoNeedle::Rewritten("label_format"));
     }
-    let (may_be_capture, may_be_field) = (earlier.has_captures, earlier.has_fields);
+    let may_be_capture = earlier.has_captures;
+    let may_be_field = earlier.has_fields;
     let mut needles = Vec::with_capacity(values.len());
     for value in values {
         // Parsers make blanks and U+FFFD from invalid bytes. They keep some backslashes and decode others.
@@ -283,7 +286,8 @@ mod tests {
     #[test]
     fn filters_have_needles_or_a_reason() {
         let long = "x".repeat(MAX_CONDITION_BYTES);
-        let (long_name, long_regex) = (format!(r#"| {long}=~"xx|yy""#), format!(r#"| a=~"(xx|yy){long}""#));
+        let long_name = format!(r#"| {long}=~"xx|yy""#);
+        let long_regex = format!(r#"| a=~"(xx|yy){long}""#);
         for (pipeline, want) in [
             (r#"|= "x""#, "line"),
             (r#"!= "x""#, "Negated"),

@@ -88,7 +88,8 @@ pub fn reach(metric: &MetricExpr) -> Option<Reach> {
 /// The range aggregations of a query in the order of its text, each with its [`pushed_grouping`].
 pub(crate) fn range_aggregations(metric: &MetricExpr) -> Vec<(&RangeAggregation, Option<&Grouping>)> {
     // Without recursion, because expressions may be very deep.
-    let (mut found, mut waiting) = (Vec::new(), vec![(metric, None)]);
+    let mut found = Vec::new();
+    let mut waiting = vec![(metric, None)];
     while let Some((expr, pushed)) = waiting.pop() {
         match expr {
             MetricExpr::Range(aggregation) => found.push((&**aggregation, pushed)),

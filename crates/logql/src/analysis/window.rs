@@ -9,7 +9,8 @@ const MAX_WINDOWS: i64 = 10_000;
 
 /// The windows of a range, newest first. `None` if the range is not longer than one window.
 pub(super) fn windows(range: &LogRange, window: Span) -> Option<Vec<LogRange>> {
-    let (whole, window) = (range.range.nanos(), window.nanos());
+    let whole = range.range.nanos();
+    let window = window.nanos();
     if window <= 0 || whole <= window || whole / window >= MAX_WINDOWS {
         return None;
     }

@@ -20,7 +20,8 @@ impl MetricExpr {
     /// The matchers of all selectors, in the order of the text, for changes. It uses a list instead of
     /// recursion, because expressions may be very deep.
     pub fn selectors_mut(&mut self) -> Vec<&mut Vec<Matcher>> {
-        let (mut found, mut waiting) = (Vec::new(), vec![self]);
+        let mut found = Vec::new();
+        let mut waiting = vec![self];
         while let Some(expr) = waiting.pop() {
             match expr {
                 Self::Range(aggregation) => found.push(&mut aggregation.range.log.matchers),

@@ -58,7 +58,8 @@ pub fn normalized_name(name: &str) -> Result<Cow<'_, str>, InvalidName> {
 
 /// Whether the name is normalized already, as nearly all names are.
 fn is_normal(name: &str) -> bool {
-    let (mut is_valid, mut was_underscore) = (true, false);
+    let mut is_valid = true;
+    let mut was_underscore = false;
     for byte in name.bytes() {
         let is_underscore = byte == b'_';
         is_valid &= byte.is_ascii_alphanumeric() | (is_underscore & !was_underscore);

@@ -68,7 +68,8 @@ impl LogEvaluation {
         let filters = build::pipeline(filters, &Hints::all())?;
         let stages = Stages { filters, others: build::pipeline(others, &Hints::all())? };
         let memory = Memory::new(limits.max_memory);
-        let (stages, buffer) = (Arc::new(stages), RowBuffer::default());
+        let stages = Arc::new(stages);
+        let buffer = RowBuffer::default();
         Ok(Self { params, streams, stages, buffer, memory, passed: 0, duplicates: 0 })
     }
 
@@ -355,7 +356,8 @@ impl RowBuffer {
     /// 0 4 10 12 19 20 25   shows 0 10 20
     /// ```
     fn last_thinned(&self, params: &LogParams) -> i64 {
-        let (mut next, mut last) = (i64::MIN, i64::MIN);
+        let mut next = i64::MIN;
+        let mut last = i64::MIN;
         for _ in 0..params.limit {
             let Some((rank, _)) = self.by_time.range(next..).next() else { return i64::MAX };
             last = *rank;

@@ -31,7 +31,8 @@ pub struct FieldPlan {
 impl FieldPlan {
     /// `None` if the range needs more of a line than some fields: for example its text, or its time in a template.
     pub fn of_range(query: &RangeQuery) -> Result<Option<Self>, ParseError> {
-        let (aggregation, pushed) = (&query.aggregation, query.pushed.as_ref());
+        let aggregation = &query.aggregation;
+        let pushed = query.pushed.as_ref();
         let stages = needed_stages(aggregation);
         let stages = &stages[front_filters(&stages)..];
         let (mut parsers, count) = parsers_in(stages)?;

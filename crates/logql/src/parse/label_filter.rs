@@ -101,7 +101,8 @@ impl Parser<'_> {
         if depth > MAX_DEPTH {
             return Err(self.too_much(format!("label filter is more than {MAX_DEPTH} conditions deep")));
         }
-        let (left, right) = (Box::new(left), Box::new(right));
+        let left = Box::new(left);
+        let right = Box::new(right);
         let joined = match glue {
             Glue::Or => LabelFilter::Or(left, right),
             Glue::Open | Glue::And | Glue::Comma => LabelFilter::And(left, right),

@@ -43,7 +43,8 @@ pub(super) fn size(bytes: u64) -> String {
     let Some((name, unit)) = UNITS.into_iter().find(|(_, unit)| bytes >= *unit) else {
         return "0B".to_owned();
     };
-    let (whole, rest) = (bytes / unit, bytes % unit);
+    let whole = bytes / unit;
+    let rest = bytes % unit;
     // A value below ten of a unit has one decimal.
     if unit > 1 && whole < 10 && rest.is_multiple_of(unit / 10) {
         let number = format!("{whole}.{}", rest / (unit / 10));

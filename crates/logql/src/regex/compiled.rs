@@ -169,7 +169,8 @@ impl Regex {
 
     /// The first group of the leftmost match, or the whole match if there is no group. Needs a regex made by `with_groups`.
     pub fn extract<'t>(&self, text: &'t str) -> Option<&'t str> {
-        let (wanted, mut found) = (usize::from(self.names.len() > 1), None);
+        let wanted = usize::from(self.names.len() > 1);
+        let mut found = None;
         self.first_match(text.as_bytes(), |group, value| found = found.or(value.filter(|_| group == wanted)));
         str::from_utf8(found?).ok()
     }

@@ -154,7 +154,8 @@ fn groups_of(regex: &Regex, line: &[u8]) -> Vec<Option<String>> {
 }
 
 fn check(node: &Node, line: &[u8]) {
-    let (go, rust) = (in_go(node), in_rust(node));
+    let go = in_go(node);
+    let rust = in_rust(node);
     // Go sees U+FFFD where a byte is not UTF-8.
     let text = String::from_utf8_lossy(line);
     // Only the `regex` crate matches `\B` between the bytes of one character.

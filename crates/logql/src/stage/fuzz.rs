@@ -73,7 +73,8 @@ fn check_labels(labels: &[LabelRef<'_>]) {
 /// A parser with hints finds the same value for the hinted label.
 fn check_hints(line: &[u8]) {
     let stream = Labels::default();
-    let (mut full, mut hinted) = (Row::new(Timestamp::EPOCH), Row::new(Timestamp::EPOCH));
+    let mut full = Row::new(Timestamp::EPOCH);
+    let mut hinted = Row::new(Timestamp::EPOCH);
     for (all, some) in [
         (CompiledStage::Json(Json::new(Hints::all())), CompiledStage::Json(Json::new(Hints::only(&["a"])))),
         (
@@ -188,7 +189,8 @@ mod tests {
     fn the_error_of_a_row_replaces_labels_with_its_names() {
         let line = br#"__error__=mine __error_details__=mine ""#;
         fuzz_stages(line).unwrap();
-        let (stream, mut row) = (Labels::default(), Row::new(Timestamp::EPOCH));
+        let stream = Labels::default();
+        let mut row = Row::new(Timestamp::EPOCH);
         row.load(&stream, Timestamp::EPOCH, line);
         CompiledStage::Logfmt(Logfmt::new(LogfmtFlags { strict: true, keep_empty: false }, Hints::all()))
             .run(&mut row);

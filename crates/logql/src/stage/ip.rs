@@ -48,7 +48,8 @@ impl IpPattern {
 
 fn parse_pattern(text: &str) -> Option<IpPattern> {
     if let Some((first, last)) = text.split_once('-') {
-        let (first, last) = (first.parse().ok()?, last.parse().ok()?);
+        let first = first.parse().ok()?;
+        let last = last.parse().ok()?;
         let pattern = IpPattern { first, last };
         return (first.is_ipv4() == last.is_ipv4() && first <= last).then_some(pattern);
     }

@@ -44,7 +44,8 @@ impl Json {
         }
         scratch.name.clear();
         let name_bytes_left = MAX_NAME_BYTES.max(line.bytes().len());
-        let (name, key) = (&mut scratch.name, &mut scratch.bytes);
+        let name = &mut scratch.name;
+        let key = &mut scratch.bytes;
         let mut walk = Walk { labels, hints: &self.hints, name, key, name_bytes_left };
         if let Err(Stop::Fault(fault)) = walk.object(line.bytes(), 0) {
             labels.set_parser_error(ErrorName::Json, Some(&fault.to_string()), &self.hints);

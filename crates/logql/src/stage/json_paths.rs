@@ -202,7 +202,8 @@ impl<'s> Search<'s> {
             return Some(at + block_end(&self.text[at..], b'[', b']')?);
         }
         self.level += 1;
-        let (budget, mut index) = (self.budget, 0);
+        let budget = self.budget;
+        let mut index = 0;
         let end = each_element(&self.text[at..], |_, element| {
             let running = wanted.iter().take_while(|_| !budget.is_stopped());
             for (_, path) in running.filter(|(wanted, _)| *wanted == index) {
@@ -233,7 +234,9 @@ fn search_parts(text: &[u8], parts: &[Box<[u8]>]) -> Option<usize> {
     if parts.is_empty() {
         return Some(0);
     }
-    let (mut at, mut level, mut matched) = (0, 0_usize, 0_usize);
+    let mut at = 0;
+    let mut level = 0_usize;
+    let mut matched = 0_usize;
     let mut last_matched = true;
     while at < text.len() {
         match text[at] {

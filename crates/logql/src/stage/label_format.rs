@@ -70,7 +70,8 @@ impl LabelFormat {
 
     /// Runs all templates. Their outputs are ranges of the scratch buffer.
     fn run_templates(&self, row: &mut Row<'_>) -> Vec<Output> {
-        let (timestamp, now) = (row.timestamp().nanos(), row.now().nanos());
+        let timestamp = row.timestamp().nanos();
+        let now = row.now().nanos();
         let budget = Arc::clone(row.budget());
         let Row { line, labels, scratch, has_hit_template_limit, .. } = row;
         let mut outputs = Vec::new();

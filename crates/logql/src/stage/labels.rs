@@ -141,7 +141,8 @@ impl<'a> RowLabels<'a> {
             return Some(self.label_of(&self.entries[at]));
         }
         let index = self.stream_index(name)?;
-        let (name, value) = (self.stream_name(index)?, self.stream_value(index)?);
+        let name = self.stream_name(index)?;
+        let value = self.stream_value(index)?;
         Some(LabelRef { name, value, category: Category::Stream })
     }
 
@@ -303,7 +304,8 @@ impl<'a> RowLabels<'a> {
     }
 
     fn label_of(&self, entry: &Entry) -> LabelRef<'_> {
-        let (name, value) = (&self.names[entry.name.range()], &self.values[entry.value.range()]);
+        let name = &self.names[entry.name.range()];
+        let value = &self.values[entry.value.range()];
         LabelRef { name, value, category: entry.category }
     }
 

@@ -25,7 +25,8 @@ impl LineFormat {
 
     /// If the template fails, the line stays as it is and the row gets an error.
     pub fn run(&self, row: &mut Row<'_>) {
-        let (timestamp, now) = (row.timestamp().nanos(), row.now().nanos());
+        let timestamp = row.timestamp().nanos();
+        let now = row.now().nanos();
         let budget = Arc::clone(row.budget());
         let Row { line, labels, has_hit_template_limit, .. } = row;
         if let Some(name) = &self.field {

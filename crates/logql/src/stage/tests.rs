@@ -124,7 +124,8 @@ fn one_row_does_not_outgrow_its_query() {
 #[test]
 fn a_stopped_query_does_not_finish_its_row() {
     let stream = Labels::default();
-    let (pool, stop) = (MemoryPool::new(ByteSize::gib(1)), StopFlag::default());
+    let pool = MemoryPool::new(ByteSize::gib(1));
+    let stop = StopFlag::default();
     let mut row = Row::within(Timestamp::EPOCH, &QueryBudget::of_pool(ByteSize::gib(1), &pool, stop.clone()));
     row.load(&stream, Timestamp::EPOCH, b"x");
     let renamed = ast::LabelFormat { label: "a".to_owned(), value: FormatValue::Template("b".to_owned()) };

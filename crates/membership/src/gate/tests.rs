@@ -56,7 +56,8 @@ fn long_names_do_not_isolate_a_process() {
 
 #[tokio::test]
 async fn the_socket_checks_encrypted_datagrams() {
-    let (keyring, gate) = (Keyring::default(), Gate::default());
+    let keyring = Keyring::default();
+    let gate = Gate::default();
     keyring.change(|keys| keys.keys.push(ClusterKey::derive(Secret::new("secret")).unwrap()));
     let ciphers = ciphers(&keyring.get());
     let any = "127.0.0.1:0".parse().unwrap();
@@ -67,7 +68,8 @@ async fn the_socket_checks_encrypted_datagrams() {
     for (name, salt) in [("x".repeat(1000), 1), ("a".to_owned(), 2)] {
         member.send(&ciphers[0].encrypt(syn([name], 1), [salt; 32])).await.unwrap();
     }
-    let (mut datagram, mut unpacked) = (vec![0; 65_536], Vec::new());
+    let mut datagram = vec![0; 65_536];
+    let mut unpacked = Vec::new();
     let length =
         tokio::time::timeout(Duration::from_secs(60), member.recv(&mut datagram)).await.unwrap().unwrap();
     let (plain, _) = decrypt(ciphers, &datagram[..length]).unwrap();
@@ -101,7 +103,8 @@ fn long_lists_introduce_only_live_processes() {
 
 #[test]
 fn dead_processes_make_room_and_return_only_if_there_is_room() {
-    let (old, new) = (0..800, 800..1600);
+    let old = 0..800;
+    let new = 800..1600;
     for (first, second) in [(&new, &old), (&old, &new)] {
         run(1, async |world| {
             let mut victim = Victim::start().await.unwrap();

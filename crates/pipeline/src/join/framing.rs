@@ -213,7 +213,9 @@ fn is_torn_header(text: &[u8]) -> bool {
 
 fn parse_docker(line: &[u8], content: &mut Vec<u8>) -> Option<Record> {
     let mut members = Members::new(line).ok()?;
-    let (mut log, mut stream, mut time_text) = (None, None, None);
+    let mut log = None;
+    let mut stream = None;
+    let mut time_text = None;
     while let Some((key, _)) = members.key().ok()? {
         let value = members.value().ok()?;
         match key {
@@ -225,7 +227,8 @@ fn parse_docker(line: &[u8], content: &mut Vec<u8>) -> Option<Record> {
         }
         members.advance().ok()?;
     }
-    let (stream, time_text) = (stream?, time_text?);
+    let stream = stream?;
+    let time_text = time_text?;
     let time = parse_rfc3339(time_text)?;
     if !unescape_json(content, log?) {
         return None;

@@ -32,7 +32,8 @@ impl Multiline {
 impl Stage for Multiline {
     fn run(&self, entry: &mut Entry, work: &mut Work<'_>) -> Flow {
         let memory = &mut *work.memory;
-        let (key, deadline) = (entry.labels_id(), entry.now.plus(self.max_wait));
+        let key = entry.labels_id();
+        let deadline = entry.now.plus(self.max_wait);
         // A number marks the labels that have had a first line.
         if self.first_line.is_match(&entry.text) {
             memory.remember(key, 1, MAX_NUMBERS);

@@ -180,11 +180,13 @@ pub(crate) struct Limit {
 impl Limit {
     pub(crate) fn new(keys: &Keys<'_>, counters: &Arc<Counters>) -> Result<Self, Problem> {
         keys.allow(&["rate", "burst", "drop", "by_label_name", "max_distinct_labels"])?;
-        let (rate, burst) = (keys.require("rate")?.as_number()?, keys.count("burst")?.unwrap_or(0));
+        let rate = keys.require("rate")?.as_number()?;
+        let burst = keys.count("burst")?.unwrap_or(0);
         if rate <= 0.0 || burst == 0 {
             return Err(keys.problem("rate and burst must both be above 0"));
         }
-        let (label, drops) = (keys.text("by_label_name")?, keys.switch("drop")? == Some(true));
+        let label = keys.text("by_label_name")?;
+        let drops = keys.switch("drop")? == Some(true);
         if label.is_some() && !drops {
             return Err(
                 keys.problem_at("by_label_name", "a pause would also stop other values; set `drop: true`")

@@ -90,7 +90,8 @@ impl Replace {
     /// Writes the new text and the named groups of the first match to `scratch`. Returns whether anything matched.
     fn replace(&self, entry: &Entry, text: &[u8], scratch: &mut Scratch) -> bool {
         let Scratch { text: out, fields, .. } = scratch;
-        let (mut copied, mut has_matched) = (0, false);
+        let mut copied = 0;
+        let mut has_matched = false;
         for groups in self.pattern.regex.captures_iter(text) {
             for (name, group) in self.pattern.names.iter().zip(groups.iter()).skip(1) {
                 // A group inside another one is already replaced.

@@ -21,8 +21,8 @@ fn docker(log: &str) -> String {
 /// Checks the stage and the detection.
 #[track_caller]
 fn check_framing(stage: &str, lines: &[String], want: &[String]) {
-    let (lines, want): (Vec<_>, Vec<_>) =
-        (lines.iter().map(String::as_str).collect(), want.iter().map(String::as_str).collect());
+    let lines: Vec<_> = lines.iter().map(String::as_str).collect();
+    let want: Vec<_> = want.iter().map(String::as_str).collect();
     check(&format!("[{stage}: {{}}]"), &lines, &want);
     check_with(|| Source::of(None, AUTOMATIC), &lines, &want);
     check_with(|| Source::new(&format!("[{stage}: {{}}]"), AUTOMATIC), &lines, &want);

@@ -55,7 +55,8 @@ fn saved_state() -> Vec<u8> {
 
 #[test]
 fn a_part_of_a_state_is_refused() {
-    let (saved, pipeline) = (saved_state(), Source::of(None, AUTOMATIC).pipeline);
+    let saved = saved_state();
+    let pipeline = Source::of(None, AUTOMATIC).pipeline;
     assert!((1..saved.len()).all(|len| Runner::restore(&pipeline, &saved[..len]).is_err()));
 }
 

@@ -66,7 +66,8 @@ impl AttemptSet {
         let before = AttemptId { number: first.number.saturating_sub(1), ..first };
         while let Some((start, end)) = self.find_overlap(before, last.saturating_add(1)) {
             self.ranges.remove(&start);
-            (first, last) = (first.min(start), last.max(end));
+            first = first.min(start);
+            last = last.max(end);
         }
         self.ranges.insert(first, last);
     }
@@ -122,10 +123,12 @@ mod tests {
     proptest! {
         #[test]
         fn behaves_like_a_plain_set(one in ids(), other in ids()) {
-            let (left, right): (BTreeSet<_>, BTreeSet<_>) = (one.iter().collect(), other.iter().collect());
+            let left: BTreeSet<_> = one.iter().collect();
+            let right: BTreeSet<_> = other.iter().collect();
             prop_assert_eq!(set(&one).count(), left.len() as u64);
             prop_assert!(other.iter().all(|id| set(&one).contains(*id) == left.contains(id)));
-            let (mut difference, mut common) = (set(&one), set(&one));
+            let mut difference = set(&one);
+            let mut common = set(&one);
             difference.remove_all(&set(&other));
             common.retain_all(&set(&other));
             prop_assert_eq!(difference, set(left.difference(&right).copied()));

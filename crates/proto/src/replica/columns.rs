@@ -51,7 +51,8 @@ pub fn pack_rows(request: &AppendRequest) -> io::Result<Bytes> {
 fn to_columns(request: &AppendRequest) -> wire::ingest::RowColumns {
     let mut columns = wire::ingest::RowColumns::default();
     let mut streams = Vec::with_capacity(request.streams.len());
-    let (mut time, mut index) = (0, 0);
+    let mut time = 0;
+    let mut index = 0;
     // Numbers that do not fit 32 bits exceed `MAX_BYTES`.
     for stream in &request.streams {
         streams.push(AppendStream {
@@ -64,7 +65,8 @@ fn to_columns(request: &AppendRequest) -> wire::ingest::RowColumns {
         for entry in &stream.entries {
             columns.time_steps.push(entry.timestamp.nanos().wrapping_sub(time));
             columns.index_steps.push(entry.index.wrapping_sub(index));
-            (time, index) = (entry.timestamp.nanos(), entry.index);
+            time = entry.timestamp.nanos();
+            index = entry.index;
             columns.levels.push(entry.level.map_or(0, |level| level + 1));
             columns.line_bytes.push(entry.line.len() as u32);
             columns.pairs.push(entry.metadata.len() as u32);
@@ -92,7 +94,9 @@ pub fn unpack_rows(packed: &[u8]) -> Result<AppendRequest, InvalidMessage> {
         return Err(invalid("the lengths of the columns do not match"));
     }
     let mut metadata = list("metadata", columns.metadata)?.into_iter();
-    let (mut row, mut time, mut index) = (0, 0_i64, 0_u32);
+    let mut row = 0;
+    let mut time = 0_i64;
+    let mut index = 0_u32;
     for (stream, count) in request.streams.iter_mut().zip(columns.rows) {
         stream.entries = Vec::with_capacity(count as usize);
         for _ in 0..count {

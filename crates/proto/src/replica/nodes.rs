@@ -157,7 +157,8 @@ impl From<Roster> for wire::ingest::Roster {
                 RosterState::Purged => Wire::Purged,
             };
             let NodeInfo { name, zone, replication_factor } = entry.info.clone();
-            let (node_id, state) = (to_id(node.as_u128()), state.into());
+            let node_id = to_id(node.as_u128());
+            let state = state.into();
             nodes.push(wire::ingest::RosterEntry { node_id, state, name, zone, replication_factor });
         }
         Self { nodes }

@@ -40,7 +40,8 @@ fn time(random: &mut Random<'_>) -> Timestamp {
 
 /// Two times in ascending order.
 fn range(random: &mut Random<'_>) -> (Timestamp, Timestamp) {
-    let (one, other) = (time(random), time(random));
+    let one = time(random);
+    let other = time(random);
     (one.min(other), one.max(other))
 }
 
@@ -122,7 +123,8 @@ pub(super) fn estimate(random: &mut Random<'_>) -> Estimate {
 
 fn segment_entry(random: &mut Random<'_>) -> SegmentEntry {
     let (first, last) = range(random);
-    let (footer_offset, footer_bytes) = (random.u64() >> 2, random.u32());
+    let footer_offset = random.u64() >> 2;
+    let footer_bytes = random.u32();
     let summary = |random: &mut Random<'_>| {
         let mut values = random.list(Random::text);
         values.sort();

@@ -91,7 +91,8 @@ impl DayUsage {
             known.add(amount);
             return;
         }
-        let (tenant, free) = (self.name_of(tenant), MAX_ALL_ITEMS.saturating_sub(self.items));
+        let tenant = self.name_of(tenant);
+        let free = MAX_ALL_ITEMS.saturating_sub(self.items);
         let items = &mut self.tenants.entry(tenant.to_owned()).or_default().items;
         let size = &mut self.sizes.entry(tenant.to_owned()).or_default()[item.figure()];
         let before = items.len();
@@ -114,7 +115,8 @@ impl DayUsage {
     pub fn add_query(&mut self, tenant: &str, mut name: QueryName, cost: QueryCost) {
         shorten(&mut name.text, MAX_QUERY_BYTES);
         shorten(&mut name.key, MAX_NAME_BYTES);
-        let (tenant, free) = (self.name_of(tenant), MAX_ALL_QUERIES.saturating_sub(self.queries));
+        let tenant = self.name_of(tenant);
+        let free = MAX_ALL_QUERIES.saturating_sub(self.queries);
         let queries = &mut self.tenants.entry(tenant.to_owned()).or_default().queries;
         if let Some(known) = queries.get_mut(&name) {
             known.add(cost);

@@ -34,7 +34,9 @@ pub(super) fn open(address: &Address, settings: &GrpcSettings) -> Channel {
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
         .http2_max_header_list_size(HEADER_LIST_BYTES)
         .buffer_size(WAITING_CALLS);
-    let (connector, peer, timeout) = (settings.connector.clone(), address.clone(), settings.connect_timeout);
+    let connector = settings.connector.clone();
+    let peer = address.clone();
+    let timeout = settings.connect_timeout;
     let connect = service_fn(move |_| connect(connector.clone(), peer.clone(), timeout));
     // tonic would start its own TLS for an endpoint with the scheme `https`. So the endpoint stays `http`,
     // and `origin` sets the scheme that requests contain.

@@ -38,7 +38,8 @@ impl Service<Request<Body>> for Peer {
             let text = format!("{} has not answered several times; it is tried again soon", self.address);
             return Box::pin(async { Err(io::Error::new(io::ErrorKind::NotConnected, text).into()) });
         }
-        let (answer, breaker) = (self.channel.call(request), Arc::clone(&self.breaker));
+        let answer = self.channel.call(request);
+        let breaker = Arc::clone(&self.breaker);
         let address = self.address.clone();
         Box::pin(async move {
             let answer = answer.await;

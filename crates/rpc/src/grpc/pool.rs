@@ -138,7 +138,8 @@ mod tests {
         assert_eq!((lanes(&pool), connections(&pool)), (1, 2));
         pool.peer(&address, Lane::Tail);
         assert_eq!((lanes(&pool), connections(&pool)), (2, 3));
-        let (one, other) = (pool.peer(&address, Lane::Ingester), pool.peer(&address, Lane::Tail));
+        let one = pool.peer(&address, Lane::Ingester);
+        let other = pool.peer(&address, Lane::Tail);
         assert!(Arc::ptr_eq(&one.breaker, &other.breaker), "the process as a whole is gone or not");
     }
 

@@ -340,7 +340,8 @@ impl WorkQueue for Echo {
         context: CallContext,
         request: PullRequest,
     ) -> Result<CallStream<Assignment>, CallError> {
-        let (request_id, trace) = (context.request.clone(), context.trace);
+        let request_id = context.request.clone();
+        let trace = context.trace;
         let text = self.call(context, request).await?;
         let piece = Piece {
             id: PieceId(number(&text)),

@@ -40,7 +40,9 @@ impl Write for Log {
 
 #[tokio::test]
 async fn services_behind_the_process_listener() {
-    let (metrics, env, log) = (Registry::default(), Env::system(), Log::default());
+    let metrics = Registry::default();
+    let env = Env::system();
+    let log = Log::default();
     let clock = Arc::clone(&env.clock);
     let options = LogOptions {
         level: LogLevel::Debug,

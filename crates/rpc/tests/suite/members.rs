@@ -76,7 +76,8 @@ async fn processes_need_one_secret_in_common() {
 #[tokio::test]
 async fn open_connections_follow_the_keyring() {
     for caller in [Some(keyring(&["old"])), None] {
-        let (scope, trust) = (Scope::default(), MemberTrust::default());
+        let scope = Scope::default();
+        let trust = MemberTrust::default();
         let address = serve(&scope, trust.clone(), ServerTlsSettings::default()).await;
         let client = client(caller);
         assert!(!is_served(&client, &address).await);

@@ -36,7 +36,8 @@ impl Transcript {
     }
 
     async fn ingester(&mut self, ingester: &dyn Ingester) {
-        let (call, tenant) = (requests::call(PATIENCE), requests::tenant(PATIENCE));
+        let call = requests::call(PATIENCE);
+        let tenant = requests::tenant(PATIENCE);
         let line = Bytes::from_static(b"a line \xff that is not UTF-8");
         self.single(ingester.append(tenant.clone(), requests::append(line)).await);
         self.head_and_body(ingester.read(tenant.clone(), requests::read()).await).await;
@@ -114,7 +115,8 @@ async fn local_and_remote_responses_are_equal() {
     for kind in TRANSPORTS.into_iter().chain([TransportKind::Compressed]) {
         let echo = Echo::new(Script::Answer);
         let harness = Harness::start(kind, &echo).await;
-        let (transport, address) = (&harness.transport, &harness.address);
+        let transport = &harness.transport;
+        let address = &harness.address;
         let mut transcript = Transcript(Vec::new());
         transcript.ingester(&*transport.ingester(address)).await;
         transcript.planner(&*transport.planner(address)).await;

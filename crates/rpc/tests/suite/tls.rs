@@ -98,7 +98,8 @@ async fn check(transport: GrpcTransport, works: bool) {
 
 #[tokio::test]
 async fn the_certificate_must_contain_the_server_name() {
-    let (authority, other) = (certificates().file("authority.pem"), certificates().file("server.pem"));
+    let authority = certificates().file("authority.pem");
+    let other = certificates().file("server.pem");
     check(client(trusting(&authority, "")), true).await;
     check(client(trusting(&authority, "larch.test")), true).await;
     check(client(trusting(&authority, "other.test")), false).await;

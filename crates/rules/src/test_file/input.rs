@@ -68,7 +68,8 @@ impl InputReader {
         if node.child("line").is_none() {
             return Err(problem(node, "line is missing"));
         }
-        let (line, mut metadata) = (text(node, "line")?, BTreeMap::new());
+        let line = text(node, "line")?;
+        let mut metadata = BTreeMap::new();
         for (name, value) in texts(node, "metadata")?.into_iter().filter(|(_, value)| !value.is_empty()) {
             metadata
                 .insert(normalized_name(&name).map_err(|error| problem(node, error))?.into_owned(), value);

@@ -83,7 +83,8 @@ fn read_check(node: &Node, expectation: Expectation) -> Result<Check, InvalidRul
 
 fn read_alerts(node: &Node) -> Result<Expectation, InvalidRules> {
     check_keys(node, &["eval_time", "alertname", "exp_alerts"], Refused)?;
-    let (name, mut alerts) = (required(node, "alertname")?, Vec::new());
+    let name = required(node, "alertname")?;
+    let mut alerts = Vec::new();
     for alert in list(node, "exp_alerts")? {
         check_keys(alert, &["exp_labels", "exp_annotations"], Refused)?;
         let labels = without_label(&read_labels(alert, "exp_labels")?, "alertname", &name);
@@ -95,7 +96,8 @@ fn read_alerts(node: &Node) -> Result<Expectation, InvalidRules> {
 
 fn read_samples(node: &Node) -> Result<Expectation, InvalidRules> {
     check_keys(node, &["eval_time", "expr", "exp_samples"], Refused)?;
-    let (expr, mut samples) = (required(node, "expr")?.trim().to_owned(), Vec::new());
+    let expr = required(node, "expr")?.trim().to_owned();
+    let mut samples = Vec::new();
     for sample in list(node, "exp_samples")? {
         check_keys(sample, &["labels", "value"], Refused)?;
         let value = required(sample, "value")?;

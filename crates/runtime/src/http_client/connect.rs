@@ -107,7 +107,9 @@ impl Connect {
     }
 
     fn add_tls(&self, uri: &Uri, wire: WireFuture) -> WireFuture {
-        let (host, tls, limit) = (authority(uri), self.tls.clone(), self.handshake_timeout);
+        let host = authority(uri);
+        let tls = self.tls.clone();
+        let limit = self.handshake_timeout;
         let host_name = uri.host().unwrap_or_default().trim_matches(['[', ']']).to_owned();
         let name = self.server_name.clone().unwrap_or(host_name);
         Box::pin(async move {

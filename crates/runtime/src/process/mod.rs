@@ -117,7 +117,8 @@ impl Process {
     }
 
     async fn stop_module(&self, entry: &ModuleEntry, phase: StopPhase, budgets: &Budgets) {
-        let (module, budget) = (entry.module.name(), budgets.of(phase));
+        let module = entry.module.name();
+        let budget = budgets.of(phase);
         let span = error_span!("stop", module, phase = phase.name());
         if tokio::time::timeout(budget, entry.module.stop(phase)).instrument(span).await.is_err() {
             warn!(

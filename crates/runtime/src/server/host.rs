@@ -27,7 +27,8 @@ pub(super) enum HostError {
 /// The host in the request. `None` if there is none, which HTTP/1.0 and an empty `Host` header allow.
 pub(super) fn requested_host(request: &Request<Body>) -> Result<Option<Authority>, HostError> {
     let mut values = request.headers().get_all(HOST).iter();
-    let (first, second) = (values.next(), values.next());
+    let first = values.next();
+    let second = values.next();
     if second.is_some() {
         return Err(HostError::TooMany);
     }

@@ -88,7 +88,8 @@ impl<S: AsyncRead + Unpin, K: Unpin> AsyncRead for GuardedIo<S, K> {
                 poll_timer(&mut this.read_timer, this.timeouts.head, cx)
             }
             Poll::Pending => {
-                (this.head_begun, this.read_timer) = (false, None);
+                this.head_begun = false;
+                this.read_timer = None;
                 Poll::Pending
             }
         }
@@ -99,7 +100,9 @@ impl<S: AsyncWrite + Unpin, K> GuardedIo<S, K> {
     fn guard_write<T>(&mut self, cx: &mut Context<'_>, polled: Poll<io::Result<T>>) -> Poll<io::Result<T>> {
         if polled.is_ready() {
             // Bytes that arrive after a response start a new head.
-            (self.write_timer, self.head_begun, self.read_timer) = (None, false, None);
+            self.write_timer = None;
+            self.head_begun = false;
+            self.read_timer = None;
             return polled;
         }
         match poll_timer(&mut self.write_timer, self.timeouts.write, cx) {

@@ -123,7 +123,9 @@ async fn accept_all(server: Arc<ConnectionServer>, socket: TcpListener, router: 
         let Some(admission) = scope.until_cancelled(server.connections.admit(peer.ip())).await else {
             return;
         };
-        let (server, router, inner) = (Arc::clone(&server), router.clone(), scope.clone());
+        let server = Arc::clone(&server);
+        let router = router.clone();
+        let inner = scope.clone();
         scope.spawn("connection", async move {
             let account = admission.entry.connection.account().clone();
             let serving = pin!(server.serve(stream, peer, router, admission, &inner));
@@ -258,8 +260,10 @@ impl ConnectionServer {
     }
 
     async fn asked_to_close(&self, connection: &Connection, peer: &Peer, scope: &Scope) -> CloseReason {
-        let (idle, closed) = (pin!(connection.idle_for(self.bounds.idle)), pin!(connection.must_close()));
-        let (expired, aged) = (pin!(self.handshake.expiry(peer)), pin!(tokio::time::sleep(self.bounds.age)));
+        let idle = pin!(connection.idle_for(self.bounds.idle));
+        let closed = pin!(connection.must_close());
+        let expired = pin!(self.handshake.expiry(peer));
+        let aged = pin!(tokio::time::sleep(self.bounds.age));
         match select(pin!(scope.cancelled()), select(select(expired, aged), select(idle, closed))).await {
             Either::Left(_) => CloseReason::Stop,
             Either::Right((Either::Left((Either::Left(_), _)), _)) => CloseReason::Expired,

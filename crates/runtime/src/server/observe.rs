@@ -163,7 +163,8 @@ impl Record {
     }
 
     fn log(&self, status: &str, duration_ms: u64) {
-        let (method, path) = (&self.method, &self.path);
+        let method = &self.method;
+        let path = &self.path;
         let source = (!self.source.is_empty()).then_some(self.source.as_str());
         let headers = (!self.headers.is_empty()).then_some(self.headers.as_str());
         if self.is_failure() {
@@ -181,7 +182,8 @@ impl Record {
 impl Drop for Record {
     fn drop(&mut self) {
         let took = self.observer.env.clock.monotonic().since(self.begun);
-        let (status, websocket) = (self.status(), if self.websocket { "true" } else { "false" });
+        let status = self.status();
+        let websocket = if self.websocket { "true" } else { "false" };
         let observer = &self.observer;
         observer.duration.with([&self.method, &self.route, &status, websocket]).observe(took.as_secs_f64());
         let received = self.received.load(Ordering::Relaxed);

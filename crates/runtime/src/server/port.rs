@@ -62,7 +62,8 @@ impl Server {
     ) -> Self {
         declare(&metrics);
         let observer = Observer::new(env.clone(), protocol, &settings, &metrics);
-        let (gate, routes) = (Gate::new(MAX_IN_FLIGHT), Mutex::new(Some(routes)));
+        let gate = Gate::new(MAX_IN_FLIGHT);
+        let routes = Mutex::new(Some(routes));
         let (trust, socket, extra_ports, address) = Default::default();
         let budget = Budget::new(&metrics);
         Self {
@@ -118,7 +119,8 @@ impl Server {
     async fn listen(&self, scope: &Scope) -> Result<(), StartError> {
         let routes = self.routes.lock().take();
         let routes = routes.ok_or_else(|| StartError::new("a server cannot be started twice"))?;
-        let (settings, observer) = (&self.settings, Arc::clone(&self.observer));
+        let settings = &self.settings;
+        let observer = Arc::clone(&self.observer);
         let (host, port, alpn) = match self.protocol {
             Protocol::Http => (&settings.http_listen_address, settings.http_listen_port, http::ALPN),
             Protocol::Grpc => (
@@ -169,8 +171,8 @@ impl Server {
         scope: &Scope,
     ) -> watch::Sender<Arc<PortTls>> {
         let versions = watch::Sender::new(Arc::new(first));
-        let (tls, min_version) =
-            (tls_of(self.protocol, &self.settings).clone(), self.settings.tls_min_version);
+        let tls = tls_of(self.protocol, &self.settings).clone();
+        let min_version = self.settings.tls_min_version;
         let paths: Vec<_> = tls.files_at("").into_iter().map(|file| file.path).collect();
         if paths.is_empty() {
             return versions;

@@ -81,7 +81,8 @@ impl ClientCertificates {
 impl Source {
     fn read(&self) -> Result<Version, TlsError> {
         let [cert_path, key_path, ca_path] = &self.paths;
-        let (insecure_skip_verify, min_version) = (self.insecure_skip_verify, self.min_version);
+        let insecure_skip_verify = self.insecure_skip_verify;
+        let min_version = self.min_version;
         let (mut config, names) =
             ClientTls { cert_path, key_path, ca_path, insecure_skip_verify, min_version }.read()?;
         config.alpn_protocols.clone_from(&self.protocols);
@@ -110,7 +111,8 @@ mod tests {
         write("first", true);
         let tls = ClientTls { cert_path: path, key_path: path, ca_path: path, ..ClientTls::default() };
         let client = ClientCertificates::read(tls, &[b"h2"], None).unwrap();
-        let (env, scope) = (Env { compute: Compute::InPlace, ..Env::system() }, Scope::default());
+        let env = Env { compute: Compute::InPlace, ..Env::system() };
+        let scope = Scope::default();
         ClientCertificates::watch(vec![client.clone()], "test", &env, &Registry::default(), &scope);
 
         for (name, has_its_key, used) in [("second", true, "second"), ("third", false, "second")] {

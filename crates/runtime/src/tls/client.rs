@@ -43,7 +43,8 @@ impl ClientTls<'_> {
         if self.cert_path.is_empty() {
             return Ok((builder.with_no_client_auth(), CertificateNames::default()));
         }
-        let (chain, key) = (Pem::read(self.cert_path)?, Pem::read(self.key_path)?);
+        let chain = Pem::read(self.cert_path)?;
+        let key = Pem::read(self.key_path)?;
         let certificates = chain.certificates()?;
         let names = CertificateNames::of_chain(&certificates);
         let config = builder.with_client_auth_cert(certificates, key.key()?);
@@ -112,7 +113,8 @@ mod tests {
             std::fs::write(&path, text).unwrap();
             path.to_str().unwrap().to_owned()
         };
-        let (key, other_key) = (rcgen::KeyPair::generate().unwrap(), rcgen::KeyPair::generate().unwrap());
+        let key = rcgen::KeyPair::generate().unwrap();
+        let other_key = rcgen::KeyPair::generate().unwrap();
         let certificate = rcgen::CertificateParams::new([]).unwrap().self_signed(&key).unwrap();
         let good = file("good.pem", &certificate.pem());
         let good_key = file("good.key", &key.serialize_pem());

@@ -91,7 +91,8 @@ impl<'a, 'n> Aligner<'a, 'n> {
         rest: &'n [u8],
         at_start: bool,
     ) -> Result<(), TooCostly> {
-        let (at_end, slot) = (self.needle.at_end, template.slots.get(number));
+        let at_end = self.needle.at_end;
+        let slot = template.slots.get(number);
         if rest.is_empty() && (!at_end || slot.is_none()) {
             return self.accept();
         }

@@ -69,7 +69,8 @@ impl<'e> PageBuffers<'e> {
 
     /// Appends the data to the page, and its place to the head.
     pub(super) fn put(&mut self, page: Page, data: &[u8]) {
-        let (narrow, wide) = (self.narrow.len(), self.wide.len());
+        let narrow = self.narrow.len();
+        let wide = self.wide.len();
         let len = match page {
             Page::Head => data.len(),
             Page::Narrow => {

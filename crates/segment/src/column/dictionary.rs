@@ -80,7 +80,8 @@ impl Codes {
             if entries <= FEW_ENTRIES {
                 return self.stored.decode_codes(count, entries, pages, decoder);
             }
-            let (mut codes, mut next) = (self.stored.decode_codes(count, entries + 1, pages, decoder)?, 0);
+            let mut codes = self.stored.decode_codes(count, entries + 1, pages, decoder)?;
+            let mut next = 0;
             for code in &mut codes {
                 let is_new = *code == 0;
                 *code = std::hint::select_unpredictable(is_new, next, code.wrapping_sub(1));

@@ -32,7 +32,8 @@ const MAX_LEN: usize = 160;
 
 /// By case and byte: the value of the digit, or 16.
 static VALUES: [[u8; 256]; 2] = {
-    let (mut values, mut digit) = ([[16; 256]; 2], 0);
+    let mut values = [[16; 256]; 2];
+    let mut digit = 0;
     while digit < 16 {
         values[0][DIGITS[0][digit] as usize] = digit as u8;
         values[1][DIGITS[1][digit] as usize] = digit as u8;
@@ -75,9 +76,11 @@ pub(super) fn pack(values: &[Value<'_>]) -> Option<Packed> {
     (0..DIGITS.len()).filter(|_| places.len() >= MIN_DIGITS).find_map(|case| {
         let mut bytes = Vec::with_capacity(values.len() * places.len().div_ceil(2));
         for value in values {
-            let (digit, mut all) = (|at: usize| VALUES[case][usize::from(value.text[at])], 0);
+            let digit = |at: usize| VALUES[case][usize::from(value.text[at])];
+            let mut all = 0;
             bytes.extend(places.chunks(2).map(|pair| {
-                let (high, low) = (digit(pair[0]), pair.get(1).map_or(0, |at| digit(*at)));
+                let high = digit(pair[0]);
+                let low = pair.get(1).map_or(0, |at| digit(*at));
                 all |= high | low;
                 high << 4 | low
             }));
@@ -121,7 +124,8 @@ impl HexIds {
         pages: &Pages,
         decoder: &mut Decoder,
     ) -> Result<Texts, ReadError> {
-        let (shape, digits) = (&pages.head[self.shape.clone()], DIGITS[self.case]);
+        let shape = &pages.head[self.shape.clone()];
+        let digits = DIGITS[self.case];
         let mut places = places_of(shape);
         // The spare half of a byte goes to the separator, which is written afterwards.
         places.resize(places.len().next_multiple_of(2), shape.len());

@@ -55,7 +55,8 @@ const fn values_per_byte(bits: usize, plane: usize) -> usize {
 
 /// Gives each value a byte of its own.
 fn expand<const COUNT: usize>(packed: &[u8]) -> Vec<u8> {
-    let (width, mut values) = (8 / COUNT, vec![[0; COUNT]; packed.len()]);
+    let width = 8 / COUNT;
+    let mut values = vec![[0; COUNT]; packed.len()];
     for (values, byte) in values.iter_mut().zip(packed) {
         *values = std::array::from_fn(|place| byte >> (width * place) & ((1 << width) - 1));
     }
@@ -103,7 +104,8 @@ impl Integers {
     ) -> Result<Vec<u32>, ReadError> {
         let out_of_range = pages.corrupt("a code is out of range");
         let least = u16::try_from(self.least).ok().filter(|_| self.planes.len() < 4).ok_or(out_of_range)?;
-        let (mut codes, mut bound) = (Vec::new(), u32::from(least));
+        let mut codes = Vec::new();
+        let mut bound = u32::from(least);
         for number in 0..self.planes.len() {
             let plane = self.plane(number, count, pages, decoder)?;
             codes.iter_mut().zip(&*plane).for_each(|(code, byte)| *code += u32::from(*byte) << (8 * number));

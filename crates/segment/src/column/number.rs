@@ -103,7 +103,8 @@ impl Parsed {
 
     pub(super) fn put(&self, values: &[Value<'_>], out: &mut PageBuffers<'_>) {
         out.head.extend([self.notation as u8, self.prediction as u8]);
-        let (prediction, numbers) = (PREDICTIONS[self.prediction], &self.numbers);
+        let prediction = PREDICTIONS[self.prediction];
+        let numbers = &self.numbers;
         let mut differences: Vec<i64> = values
             .iter()
             .enumerate()

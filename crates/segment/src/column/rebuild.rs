@@ -24,9 +24,12 @@ pub(super) fn find_indexes(
     codes: &[u32],
     indexes: &[u32],
 ) -> Vec<Vec<u32>> {
-    let (mut found, mut next) = (vec![Vec::new(); templates.counts.len()], vec![0; templates.counts.len()]);
+    let mut found = vec![Vec::new(); templates.counts.len()];
+    let mut next = vec![0; templates.counts.len()];
     // Skipped values are counted by template first, which is cheaper than by column.
-    let (mut skipped, mut touched, mut done) = (vec![0_u32; templates.len()], Vec::new(), 0);
+    let mut skipped = vec![0_u32; templates.len()];
+    let mut touched = Vec::new();
+    let mut done = 0;
     for index in indexes {
         for code in &codes[done..*index as usize] {
             if skipped[*code as usize] == 0 {
@@ -61,11 +64,13 @@ pub(super) fn join(
     let len = literal_bytes.sum::<usize>() + value_bytes.sum::<usize>();
     pages.check_size(len)?;
     let mut texts = Texts::with_capacity(codes.len(), 0);
-    let (mut out, mut at) = (decoder.buffer(len + BLOCK), 0);
+    let mut out = decoder.buffer(len + BLOCK);
+    let mut at = 0;
     out.resize(len + BLOCK, 0);
     for code in codes {
         let template = templates.get(*code as usize, &pages.head);
-        let (text, mut done) = (template.padded_text(), 0);
+        let text = template.padded_text();
+        let mut done = 0;
         for slot in template.slots {
             at = copy(&mut out, at, &text[done..], slot.at as usize - done);
             done = slot.at as usize;

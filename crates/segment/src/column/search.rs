@@ -60,7 +60,8 @@ pub(crate) fn rows_with(
         Err(Failure::Read(error)) => return Err(error),
     };
     // Writes every row and keeps only the matching ones, because a branch would be mispredicted.
-    let (mut rows, mut len) = (vec![0; matches.len()], 0);
+    let mut rows = vec![0; matches.len()];
+    let mut len = 0;
     for (row, is_match) in (0..).zip(matches) {
         rows[len] = row;
         len += usize::from(is_match);
@@ -169,7 +170,9 @@ impl Search<'_> {
         {
             return Ok(Vec::new());
         }
-        let (finder, mut lower, mut ways) = (Finder::new(needle.text), Vec::new(), Vec::new());
+        let finder = Finder::new(needle.text);
+        let mut lower = Vec::new();
+        let mut ways = Vec::new();
         let mut aligner = Aligner::new(needle, self.ignores_case, &bytes, &mut self.steps_left);
         for (number, template) in templates.iter(&self.pages.head).enumerate() {
             let mut has_needle = |text: &[u8]| {

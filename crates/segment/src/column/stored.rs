@@ -85,7 +85,8 @@ impl StoredColumn {
         if depth == 0 || left.nodes == 0 || count > left.values {
             return Err(head.cursor.corrupt("columns are too deep or too large"));
         }
-        (left.values, left.nodes) = (left.values - count, left.nodes - 1);
+        left.values = left.values - count;
+        left.nodes = left.nodes - 1;
         let codec = match head.cursor.u8()? {
             TEXT => Codec::Text(TextColumn::read(head)?),
             DICTIONARY => {
@@ -241,7 +242,8 @@ fn rebuild(
             timed[*code as usize].iter().for_each(|column| times[*column as usize].push(*time));
         }
     }
-    let (mut values, mut bytes) = (Vec::with_capacity(columns.len()), 0);
+    let mut values = Vec::with_capacity(columns.len());
+    let mut bytes = 0;
     for (number, column) in columns.iter().enumerate() {
         let indexes = indexes.as_ref().map(|indexes| indexes[number].as_slice());
         if indexes.is_some_and(<[u32]>::is_empty) {

@@ -70,9 +70,11 @@ impl Templates {
     pub(super) fn read(head: &mut HeadReader<'_>, count: usize) -> Result<Self, Corrupt> {
         let mut counts = vec![0; head.cursor.at_most(MAX_COLUMNS.min(head.cursor.remaining()))?];
         let templates = head.cursor.at_most(count.min(head.cursor.remaining()))?;
-        let (mut entries, mut slots) = (Vec::with_capacity(templates), Vec::new());
+        let mut entries = Vec::with_capacity(templates);
+        let mut slots = Vec::new();
         // By column: the last template that used it.
-        let (mut users, mut left) = (vec![usize::MAX; counts.len()], count);
+        let mut users = vec![usize::MAX; counts.len()];
+        let mut left = count;
         for number in 0..templates {
             let entry = read_entry(head, left, &mut slots)?;
             left -= entry.values as usize;
@@ -155,14 +157,17 @@ impl Templates {
 /// Reads a template up to its columns.
 fn read_entry(head: &mut HeadReader<'_>, max_values: usize, slots: &mut Vec<Slot>) -> Result<Entry, Corrupt> {
     let values = head.cursor.at_most(max_values)? as u32;
-    let (start, first_slot) = (head.offset() as u32, slots.len() as u32);
+    let start = head.offset() as u32;
+    let first_slot = slots.len() as u32;
     let kind = SkeletonKind::ALL[head.cursor.at_most(SkeletonKind::ALL.len() - 1)?];
-    let (text, mut at) = (head.range()?, 0);
+    let text = head.range()?;
+    let mut at = 0;
     for _ in 0..head.cursor.at_most(MAX_SLOTS - slots.len())? {
         at += head.cursor.at_most(text.len() - at)?;
         slots.push(Slot { at: at as u32, column: 0 });
     }
-    let (text, slots) = (text.start as u32..text.end as u32, first_slot..slots.len() as u32);
+    let text = text.start as u32..text.end as u32;
+    let slots = first_slot..slots.len() as u32;
     Ok(Entry { kind, values, text, slots, identity: start..head.offset() as u32 })
 }
 

@@ -94,7 +94,8 @@ fn fields_and_words_never_share_a_column() {
 #[test]
 fn trees_stay_within_the_limits_of_readers() {
     let line = |row: usize| {
-        let (letter, sign) = (["g", "h"][row / 2 % 2], " !#$%&'()*+,;<=>".as_bytes()[row / 4] as char);
+        let letter = ["g", "h"][row / 2 % 2];
+        let sign = " !#$%&'()*+,;<=>".as_bytes()[row / 4] as char;
         let value = format!("{letter}{}{}", row % 2, format!("{sign}{letter}1").repeat(23));
         format!("{{{}}}", (0..750).map(|key| format!(r#""k{key}":"{value}""#)).collect::<Vec<_>>().join(","))
     };

@@ -71,7 +71,8 @@ impl TextColumn {
             };
             let mut starts = vec![0_u32];
             for len in lengths.decode(count, pages, decoder)? {
-                let (start, len) = (starts[starts.len() - 1], u32::try_from(len).unwrap_or(u32::MAX));
+                let start = starts[starts.len() - 1];
+                let len = u32::try_from(len).unwrap_or(u32::MAX);
                 starts.push(start.saturating_add(len).saturating_add(1));
             }
             if starts[count] as usize != bytes.len() {

@@ -123,7 +123,8 @@ impl FilterBuilder {
 
     /// Adds a chunk of another filter as the next one. This filter must have version 2. Panics if the chunk does not exist.
     pub(crate) fn copy_chunk(&mut self, from: &DecodedFilter, chunk: u32) {
-        let (copy, number) = (&from.chunks[chunk as usize], self.chunks.len());
+        let copy = &from.chunks[chunk as usize];
+        let number = self.chunks.len();
         let hashes = copy.hashes.iter().chain(&from.common);
         self.entries
             .extend(hashes.map(|hash| map::entry(*hash & !(u64::MAX >> copy.hash_bits), number as u32)));
@@ -274,7 +275,8 @@ impl ChunkWords<'_> {
             return;
         }
         for_each_triple(word, |triple| {
-            let (bits, bit) = (&mut self.triples[triple.number() / 64], 1 << (triple.number() % 64));
+            let bits = &mut self.triples[triple.number() / 64];
+            let bit = 1 << (triple.number() % 64);
             self.triple_count += usize::from(*bits & bit == 0);
             *bits |= bit;
         });

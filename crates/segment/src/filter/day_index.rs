@@ -50,8 +50,11 @@ impl DayIndex {
         let mut cursor = Cursor::new(fields, Section::Filter);
         let id = SegmentId::from_u128(cursor.u128_le()?);
         let entries = cursor.at_most(MAX_ENTRIES)?;
-        let (mut segments, mut left_out) = (Vec::new(), Vec::new());
-        let (mut chunks, mut hash_bits, mut label_names) = (Vec::new(), Vec::new(), Vec::new());
+        let mut segments = Vec::new();
+        let mut left_out = Vec::new();
+        let mut chunks = Vec::new();
+        let mut hash_bits = Vec::new();
+        let mut label_names = Vec::new();
         for _ in 0..cursor.at_most(MAX_SEGMENTS)? {
             segments.push(SegmentId::from_u128(cursor.u128_le()?));
             chunks.push(ChunkFilter::read(&mut cursor)?);
@@ -66,7 +69,9 @@ impl DayIndex {
             left_out.push(SegmentId::from_u128(cursor.u128_le()?));
         }
         let shape = shape_of(entries, &hash_bits);
-        let (mut pages, mut parts, mut at) = (Vec::new(), Vec::new(), 0_u64);
+        let mut pages = Vec::new();
+        let mut parts = Vec::new();
+        let mut at = 0_u64;
         for _ in 0..cursor.count()? {
             let start = at;
             for _ in 0..cursor.count()? {
@@ -107,7 +112,8 @@ impl DayIndex {
 
     /// Segments that can have a stream with this label. The filter does not cover labels.
     pub fn with_label(&self, name: &str) -> OrdinalSet {
-        let (hash, mut found) = (hash_label_name(name), OrdinalSet::none(self.segments.len() as u32));
+        let hash = hash_label_name(name);
+        let mut found = OrdinalSet::none(self.segments.len() as u32);
         for (number, names) in self.label_names.iter().enumerate() {
             if names.contains(&hash) {
                 found.insert(number as u32);

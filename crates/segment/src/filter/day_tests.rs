@@ -18,9 +18,12 @@ struct IndexedDay {
 
 /// Builds one segment for each number of rows.
 fn build(rng: &mut Rng, sizes: &[usize], part_entries: usize) -> IndexedDay {
-    let (mut sources, mut objects, mut rows) = (DayIndexSources::default(), Vec::new(), Vec::new());
+    let mut sources = DayIndexSources::default();
+    let mut objects = Vec::new();
+    let mut rows = Vec::new();
     for (number, size) in sizes.iter().enumerate() {
-        let (mut builder, mut of_segment) = (SegmentBuilder::new(), Vec::new());
+        let mut builder = SegmentBuilder::new();
+        let mut of_segment = Vec::new();
         let name = format!("label{number}");
         let stream = builder.stream(&labels(&[(name.as_str(), "x")])).unwrap();
         for time in 0..*size {
@@ -37,7 +40,8 @@ fn build(rng: &mut Rng, sizes: &[usize], part_entries: usize) -> IndexedDay {
         rows.push(of_segment);
     }
     let writer = sources.into_writer(part_entries);
-    let (mut parts, mut directories) = (Vec::new(), Vec::new());
+    let mut parts = Vec::new();
+    let mut directories = Vec::new();
     for number in 0..writer.parts() {
         let mut fetched = Vec::new();
         for (id, range) in writer.ranges(number) {

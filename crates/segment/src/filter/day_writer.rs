@@ -112,7 +112,8 @@ impl DayIndexWriter {
     /// `fetched` are the bytes of [`DayIndexWriter::ranges`], in the same order.
     pub fn part(&self, part: usize, fetched: &[Bytes]) -> Result<DayIndexPart, Corrupt> {
         let corrupt = |what| Corrupt::new(Section::FilterPages, what);
-        let (hashes, mut entries) = (self.hashes(part), Vec::new());
+        let hashes = self.hashes(part);
+        let mut entries = Vec::new();
         for (number, listed) in self.sources.listed.iter().enumerate() {
             let bytes = fetched.get(number).ok_or(corrupt("a page was not fetched"))?;
             let found = listed.decode(&hashes, bytes)?;
@@ -196,7 +197,8 @@ impl ListedSegment {
     /// Describes the segment as one chunk, which has the longest words of all and promises only what all promise.
     fn encode(&self, out: &mut Vec<u8>) {
         let mut table = WordTable::new();
-        let (mut in_all, mut in_any) = (HAS_TRIPLES | HAS_DECODED | HAS_CORES | HAS_LOCAL_PARTS, 0);
+        let mut in_all = HAS_TRIPLES | HAS_DECODED | HAS_CORES | HAS_LOCAL_PARTS;
+        let mut in_any = 0;
         for chunk in &self.filter.chunks {
             for mask in 0..MASKS {
                 table.longest[mask] = table.longest[mask].max(chunk.table.longest[mask]);

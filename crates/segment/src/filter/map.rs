@@ -200,7 +200,8 @@ fn read_page(page: &[u8], shape: &Shape, last: u64, mut each: impl FnMut(u64, u3
     let mut kept = 0_u64;
     for _ in 0..entries {
         let (high, rest) = bits.take_entry(shape.low_bits + shape.chunk_bits)?;
-        let (low, chunk) = (rest & ((1 << shape.low_bits) - 1), (rest >> shape.low_bits) as u32);
+        let low = rest & ((1 << shape.low_bits) - 1);
+        let chunk = (rest >> shape.low_bits) as u32;
         kept = kept.saturating_add(high << shape.low_bits | low);
         if kept > last {
             break;

@@ -77,7 +77,10 @@ pub fn is_indexed(text: &[u8]) -> bool {
 /// Splits a needle at all bytes that are not part of words. Leaving out parts only adds false positives.
 pub(super) fn split_needle(needle: &[u8], occurrence: Occurrence, hasher: &Hasher) -> NeedleParts {
     let is_field = occurrence == Occurrence::Field;
-    let (mut words, mut uuids, mut cores, mut local_parts) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
+    let mut words = Vec::new();
+    let mut uuids = Vec::new();
+    let mut cores = Vec::new();
+    let mut local_parts = Vec::new();
     for_each_word(needle, |word| {
         let is_bounded = is_field || (word.start > 0 && word.end < needle.len());
         keep_rarest(&mut words, NeedleWord::new(needle, word, is_bounded));

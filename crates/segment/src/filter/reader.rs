@@ -131,7 +131,8 @@ impl Filter {
         }
         let mut decoded = DecodedFilter { chunks: Vec::with_capacity(self.chunks.len()), common: Vec::new() };
         for (number, chunk) in (0..).zip(&self.chunks) {
-            let (hash_bits, hashes) = (self.shape.hash_bits(number) as u8, Vec::new());
+            let hash_bits = self.shape.hash_bits(number) as u8;
+            let hashes = Vec::new();
             decoded.chunks.push(DecodedChunk { table: chunk.table, flags: chunk.flags, hash_bits, hashes });
         }
         for (number, page) in self.pages.iter().enumerate() {

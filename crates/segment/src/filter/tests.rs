@@ -222,7 +222,8 @@ fn ids_in_split_lines_are_found() {
         let group: String = (0..12).map(|_| letters(rng)).collect();
         let tail = if rng.below(2) == 0 { "abcdefabcdef".to_owned() } else { group };
         let head = format!("{:08x}-{:04x}-{:04x}", rng.next() as u32, rng.next() as u16, rng.next() as u16);
-        let (id, run) = (rng.next(), rng.below(100));
+        let id = rng.next();
+        let run = rng.below(100);
         format!(
             "pod{number}x{run} {head}-{:04x}-{tail}y took {}ms id={id:016x}",
             rng.next() as u16,

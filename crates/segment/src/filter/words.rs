@@ -193,7 +193,8 @@ impl Triple {
 
 pub(super) fn for_each_triple(word: &[u8], mut each: impl FnMut(Triple)) {
     // The two preceding letters; `None` after a byte that is no letter.
-    let (mut before, mut last): (Option<u16>, Option<u16>) = (None, None);
+    let mut before: Option<u16> = None;
+    let mut last: Option<u16> = None;
     for byte in word {
         let letter = match byte | 0x20 {
             letter @ b'a'..=b'z' if byte.is_ascii_alphabetic() => Some(u16::from(letter - b'a')),
@@ -204,7 +205,8 @@ pub(super) fn for_each_triple(word: &[u8], mut each: impl FnMut(Triple)) {
         {
             each(Triple((first * LETTERS + second) * LETTERS + third));
         }
-        (before, last) = (last, letter);
+        before = last;
+        last = letter;
     }
 }
 
@@ -316,7 +318,8 @@ impl WordTable {
 
     /// Longest word that has at least these classes, over all words and over short ones.
     pub(super) fn longest_with(&self, mask: u8) -> (usize, usize) {
-        let (mut longest, mut short) = (0, 0);
+        let mut longest = 0;
+        let mut short = 0;
         for place in 0..MASKS {
             if (place as u8 + 1) & mask == mask {
                 longest = longest.max(self.longest[place]);

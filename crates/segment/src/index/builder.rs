@@ -74,7 +74,8 @@ impl IndexBuilder {
             stream_ids.extend_from_slice(&stream.id.as_u128().to_le_bytes());
             let mut labels = Vec::with_capacity(stream.labels.len());
             for label in &stream.labels {
-                let (name, value) = (symbols[&*label.name], symbols[&*label.value]);
+                let name = symbols[&*label.name];
+                let value = symbols[&*label.value];
                 labels.push((name, value));
                 names.entry(name).or_default().entry(value).or_default().push(ordinal as u32);
             }

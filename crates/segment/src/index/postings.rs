@@ -29,7 +29,9 @@ pub(super) struct NamePostings {
 }
 
 pub(super) fn encode(names: &[NamePostings]) -> Vec<u8> {
-    let (mut heads, mut tables, mut lists) = (Vec::new(), Vec::new(), Vec::new());
+    let mut heads = Vec::new();
+    let mut tables = Vec::new();
+    let mut lists = Vec::new();
     for name in names {
         heads.extend_from_slice(&name.name.to_le_bytes());
         heads.extend_from_slice(&(name.values.len() as u32).to_le_bytes());
@@ -165,7 +167,8 @@ fn word(entry: &[u8], n: usize) -> u32 {
 
 /// Binary search for the entry that begins with `key`.
 fn find(entries: &[u8], len: usize, key: u32) -> Option<&[u8]> {
-    let (mut low, mut high) = (0, entries.len() / len);
+    let mut low = 0;
+    let mut high = entries.len() / len;
     while low < high {
         let middle = low + (high - low) / 2;
         let entry = &entries[middle * len..(middle + 1) * len];

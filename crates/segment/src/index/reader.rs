@@ -88,7 +88,8 @@ impl Index {
 
     /// The symbols of the label names that pass a test.
     pub fn names_where(&self, is_wanted: impl Fn(&str) -> bool) -> Result<OrdinalSet, Corrupt> {
-        let (mut names, mut walk) = (OrdinalSet::none(self.symbols.len() as u32), self.symbols.walk());
+        let mut names = OrdinalSet::none(self.symbols.len() as u32);
+        let mut walk = self.symbols.walk();
         for name in self.postings.names() {
             if is_wanted(walk.get(name)?) {
                 names.insert(name);
@@ -130,7 +131,9 @@ impl Index {
         pick: impl Fn(u32, u32) -> u32,
     ) -> Result<Vec<String>, Corrupt> {
         let count = self.symbols.len() as u32;
-        let (mut found, mut is_in_range, mut series) = (OrdinalSet::none(count), true, self.series.walk());
+        let mut found = OrdinalSet::none(count);
+        let mut is_in_range = true;
+        let mut series = self.series.walk();
         for stream in streams.iter() {
             series.labels(stream, |name, value| {
                 is_in_range &= name < count && value < count;

@@ -37,7 +37,8 @@ pub(super) struct Record<'a> {
 pub(super) fn encode<'a>(records: impl ExactSizeIterator<Item = Record<'a>>) -> Vec<u8> {
     let mut out = Vec::new();
     put_varint(&mut out, records.len() as u64);
-    let (mut offsets, mut data) = (Vec::new(), Vec::new());
+    let mut offsets = Vec::new();
+    let mut data = Vec::new();
     let mut body = Vec::new();
     for (ordinal, record) in records.enumerate() {
         if ordinal % BLOCK == 0 {
@@ -179,7 +180,8 @@ fn read_spans(cursor: &mut Cursor<'_>, chunks: u32, spans: &mut Vec<SeriesSpan>)
         let first = cursor.signed()?;
         let last = first.checked_add_unsigned(cursor.varint()?);
         let last = last.ok_or(cursor.corrupt("timestamp out of range"))?;
-        let (first_time, last_time) = (Timestamp::from_nanos(first), Timestamp::from_nanos(last));
+        let first_time = Timestamp::from_nanos(first);
+        let last_time = Timestamp::from_nanos(last);
         spans.push(SeriesSpan { chunk, rows, raw_bytes, first_time, last_time });
         next = chunk + 1;
     }

@@ -72,7 +72,8 @@ impl Symbols {
     /// Symbol of a text, if the table contains it.
     pub(super) fn find(&self, wanted: &str) -> Result<Option<u32>, Corrupt> {
         let wanted = wanted.as_bytes();
-        let (mut low, mut high) = (0, self.count.div_ceil(BLOCK));
+        let mut low = 0;
+        let mut high = self.count.div_ceil(BLOCK);
         // Binary search for the last block whose first text is not greater than `wanted`.
         while low < high {
             let middle = low + (high - low) / 2;

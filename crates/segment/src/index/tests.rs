@@ -75,7 +75,8 @@ proptest! {
         prop_assert_eq!(index.names_of(&some).unwrap(), names.into_iter().collect::<Vec<_>>());
         let values: BTreeSet<&str> = chosen().filter_map(|labels| labels.get(name)).collect();
         prop_assert_eq!(index.values_of(name, &some).unwrap(), values.into_iter().collect::<Vec<_>>());
-        let (mut walk, mut spans) = (index.walk(), Vec::new());
+        let mut walk = index.walk();
+        let mut spans = Vec::new();
         for ordinal in some.iter().chain(some.iter().take(2)) {
             walk.spans(ordinal, &mut spans).unwrap();
             prop_assert_eq!(&spans, &vec![span(ordinal)]);

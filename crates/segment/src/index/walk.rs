@@ -68,7 +68,8 @@ impl<'a> StreamWalk<'a> {
 
     /// Canonical text of the labels that were selected last.
     pub fn selected_text(&mut self) -> Result<String, Corrupt> {
-        let (symbols, invalid) = (self.symbols, Corrupt::new(Section::Series, "invalid labels"));
+        let symbols = self.symbols;
+        let invalid = Corrupt::new(Section::Series, "invalid labels");
         self.labels_read += self.pairs.len();
         if self.decoded.is_none() && self.labels_read.saturating_mul(SYMBOLS_PER_LABEL) >= symbols.len() {
             self.decoded = Some(SymbolTexts::of(symbols)?);
@@ -79,9 +80,11 @@ impl<'a> StreamWalk<'a> {
             let labels = Labels::from_pairs(pairs.collect::<Result<Vec<_>, Corrupt>>()?);
             return labels.map(|labels| labels.canonical()).map_err(|_| invalid);
         };
-        let (mut last, mut bytes) = ("", 0);
+        let mut last = "";
+        let mut bytes = 0;
         for (name, value) in &self.pairs {
-            let (name, value) = (texts.get(*name)?, texts.get(*value)?);
+            let name = texts.get(*name)?;
+            let value = texts.get(*value)?;
             if name <= last || value.is_empty() {
                 return Err(invalid);
             }
@@ -97,7 +100,8 @@ impl<'a> StreamWalk<'a> {
 
 impl SymbolTexts {
     fn of(symbols: &Symbols) -> Result<Self, Corrupt> {
-        let (mut bytes, mut ends) = (Vec::new(), Vec::with_capacity(symbols.len()));
+        let mut bytes = Vec::new();
+        let mut ends = Vec::with_capacity(symbols.len());
         let mut walk = symbols.walk();
         for symbol in 0..symbols.len() as u32 {
             bytes.extend_from_slice(walk.bytes(symbol)?);

@@ -56,8 +56,8 @@ impl RowPart {
             Self::Plain(rows) => *rows.usage(),
             Self::Sealed(rows) => {
                 let totals = rows.segment.totals();
-                let (pages, index) =
-                    (rows.segment.tail_offset() as usize, rows.segment.memory_bytes() as usize);
+                let pages = rows.segment.tail_offset() as usize;
+                let index = rows.segment.memory_bytes() as usize;
                 ArenaUsage {
                     rows: totals.rows,
                     raw_bytes: totals.raw_bytes as usize,
@@ -140,7 +140,8 @@ impl RowParts {
         writer: SegmentWriter,
         put: impl FnMut(&[u8]) -> Result<(), E>,
     ) -> Result<Totals, E> {
-        let (mut plain, mut inputs) = (Vec::new(), Vec::new());
+        let mut plain = Vec::new();
+        let mut inputs = Vec::new();
         for part in &self.0 {
             match part {
                 RowPart::Plain(rows) => plain.push((rows.streams.read(), &rows.batches)),

@@ -26,7 +26,8 @@ pub(crate) fn decode(page: &[u8], rows: usize) -> Result<Vec<u32>, Corrupt> {
         return Err(cursor.corrupt("unknown codec"));
     }
     let least = cursor.u32()?;
-    let (mut lengths, mut block) = (Vec::with_capacity(rows), [0; BLOCK]);
+    let mut lengths = Vec::with_capacity(rows);
+    let mut block = [0; BLOCK];
     while lengths.len() < rows {
         let block = &mut block[..BLOCK.min(rows - lengths.len())];
         times::read_block(page, &mut cursor, block)?;

@@ -72,8 +72,8 @@ impl OptionalTexts {
     /// For rows in memory. Only the first distinct texts share their entries, because later ones are mostly ids.
     pub(crate) fn from_rows<'a>(rows: impl Iterator<Item = Option<&'a str>>) -> Self {
         const SHARED_ENTRIES: usize = 256;
-        let (mut texts, mut shared) =
-            (Self { starts: vec![0], ..Self::default() }, foldhash::HashMap::default());
+        let mut texts = Self { starts: vec![0], ..Self::default() };
+        let mut shared = foldhash::HashMap::default();
         for text in rows {
             let next = texts.starts.len() as u32 - 1;
             let code = text.map_or(NONE, |text| shared.get(text).copied().unwrap_or(next));
@@ -122,7 +122,9 @@ pub(crate) fn decode(page: &Bytes, rows: usize, decoder: &mut Decoder) -> Result
     if cursor.u8()? != codec::OPTIONAL {
         return Err(cursor.corrupt("unknown codec").into());
     }
-    let (part, mut places, mut count) = (cursor.bytes()?, None, rows);
+    let part = cursor.bytes()?;
+    let mut places = None;
+    let mut count = rows;
     if !part.is_empty() {
         let bitmap = decoder.blob(&mut Cursor::new(part, Section::Levels))?;
         if bitmap.len() != rows.div_ceil(8) {

@@ -48,7 +48,8 @@ pub(crate) fn decode(page: &[u8], rows: usize, decoder: &mut Decoder) -> Result<
     let mut cursor = Cursor::new(&plain, Section::Streams);
     let count = cursor.at_most(rows)?;
     let mut runs = Vec::with_capacity(count);
-    let (mut next, mut start) = (0_u32, 0_usize);
+    let mut next = 0_u32;
+    let mut start = 0_usize;
     for _ in 0..count {
         let stream = next.checked_add(cursor.u32()?).ok_or(cursor.corrupt("stream out of range"))?;
         let in_run = cursor.at_most(rows - start)?;

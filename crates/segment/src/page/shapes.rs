@@ -113,12 +113,14 @@ impl Shapes {
             uses => rows.iter().for_each(|shape| uses[*shape as usize] += 1),
         }
         // By name: its columns, and how often the current shape had it.
-        let (mut columns, mut seen) = (vec![Vec::new(); names.len()], vec![0; names.len()]);
+        let mut columns = vec![Vec::new(); names.len()];
+        let mut seen = vec![0; names.len()];
         let mut all = Self { names, shapes: Vec::new(), rows, uses, columns: Vec::new(), has_rest: false };
         for shape in shapes {
             let mut pairs = Vec::with_capacity(shape.len());
             for name in shape {
-                let (of_name, before) = (&mut columns[*name as usize], &mut seen[*name as usize]);
+                let of_name = &mut columns[*name as usize];
+                let before = &mut seen[*name as usize];
                 if *before == of_name.len() && all.columns.len() < MAX_COLUMNS {
                     of_name.push(all.columns.len());
                     all.columns.push(*name);
@@ -250,7 +252,8 @@ pub(crate) fn decode(page: &[u8], rows: usize, decoder: &mut Decoder) -> Result<
         shapes.push(shape);
     }
     let width = row_width(shapes.len());
-    let (packed, mut row_shapes) = (cursor.take(packed_len(rows, width))?, Vec::new());
+    let packed = cursor.take(packed_len(rows, width))?;
+    let mut row_shapes = Vec::new();
     cursor.finish()?;
     if width > 0 {
         unpack(packed, width, rows, |shape| row_shapes.push(shape as u32));

@@ -49,7 +49,8 @@ pub(crate) fn decode(page: &[u8], rows: usize) -> Result<Vec<i64>, Corrupt> {
     let first = i64::from_le_bytes(cursor.array()?);
     let scale = cursor.varint()?;
     let mut times = Vec::with_capacity(rows);
-    let (mut block, mut time) = ([0; BLOCK], first);
+    let mut block = [0; BLOCK];
+    let mut time = first;
     while times.len() < rows {
         let block = &mut block[..BLOCK.min(rows - times.len())];
         read_block(page, &mut cursor, block)?;
@@ -66,7 +67,8 @@ pub(crate) fn decode(page: &[u8], rows: usize) -> Result<Vec<i64>, Corrupt> {
 fn common_divisor(values: &[u64]) -> u64 {
     let mut divisor = 0;
     for value in values {
-        let (mut a, mut b) = (divisor, *value);
+        let mut a = divisor;
+        let mut b = *value;
         while b != 0 {
             (a, b) = (b, a % b);
         }

@@ -28,7 +28,8 @@ pub(crate) fn encode(values: &[Value<'_>], version: FormatVersion, encoder: &mut
     }
     let mut parts = PageBuffers::new(encoder);
     put_column(values, &mut parts);
-    let (mut head, mut out) = (Vec::new(), vec![codec::COLUMN]);
+    let mut head = Vec::new();
+    let mut out = vec![codec::COLUMN];
     parts.encoder.put_blob(&mut head, &parts.head);
     put_bytes(&mut out, &head);
     put_bytes(&mut out, &parts.narrow);
@@ -48,7 +49,8 @@ impl ValuesPage {
             return Ok(Self::Decoded(version1::texts::decode(page, count, section, decoder)?));
         }
         let head = decoder.blob(&mut Cursor::new(cursor.bytes()?, section))?.into_owned();
-        let (narrow, wide) = (page.slice_ref(cursor.bytes()?), page.slice_ref(cursor.rest()));
+        let narrow = page.slice_ref(cursor.bytes()?);
+        let wide = page.slice_ref(cursor.rest());
         let pages = Pages::new(head, Some(narrow), Some(wide), section);
         Ok(Self::Column(Box::new((StoredColumn::open(&pages, count)?, pages))))
     }

@@ -67,7 +67,9 @@ fn sizes_of_lines_are_right_or_unknown() {
     let old: bytes::Bytes = fs::read(path(1, "fresh.seg")).unwrap().into();
     for (object, is_old) in [(old, true), (build(&golden_rows(), Effort::Fresh), false)] {
         let segment = verify(&object).unwrap();
-        let (mut finder, mut decoder, mut has_unknown) = (RowFinder::new(&segment), Decoder::new(), false);
+        let mut finder = RowFinder::new(&segment);
+        let mut decoder = Decoder::new();
+        let mut has_unknown = false;
         for number in 0..segment.chunks().len() as u32 {
             let chunk = segment.chunk_of(&object, number, Columns::ALL).unwrap();
             let want: Vec<u32> =

@@ -100,7 +100,8 @@ impl<'a> RowFinder<'a> {
         if row > self.segment.chunks[at.chunk as usize].rows {
             return Err(Corrupt::new(Section::Series, "streams have more rows than their chunk"));
         }
-        let (stream, spans) = (at.stream.saturating_add(1), at.spans + usize::from(rows > 0));
+        let stream = at.stream.saturating_add(1);
+        let spans = at.spans + usize::from(rows > 0);
         Ok(*self.next.insert(Position { stream, row, spans, ..at }))
     }
 

@@ -32,14 +32,16 @@ impl Segment {
         let is_whole = start <= totals.first_time && totals.last_time < end;
         if is_whole && streams.len() == self.index().streams() as usize {
             // Every stream of a segment has at least one row.
-            let (with_rows, chunks) = (streams.clone(), u64::from(totals.chunks));
+            let with_rows = streams.clone();
+            let chunks = u64::from(totals.chunks);
             return Ok(Presence { with_rows, undecided: BTreeMap::new(), chunks });
         }
         let is_in = |time: Timestamp| start <= time && time < end;
         let mut with_rows = OrdinalSet::none(self.index().streams());
         let mut undecided: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
         let mut touched = OrdinalSet::none(self.chunks().len() as u32);
-        let (mut walk, mut spans) = (self.index().walk(), Vec::new());
+        let mut walk = self.index().walk();
+        let mut spans = Vec::new();
         for stream in streams.iter() {
             walk.spans(stream, &mut spans)?;
             spans.retain(|span| span.first_time < end && span.last_time >= start);

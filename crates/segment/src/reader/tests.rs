@@ -145,7 +145,8 @@ fn wrong_lengths_are_detected() {
     let object = build(&rows(), Effort::Fresh);
     let segment = verify(&object).unwrap();
     let page = segment.chunks[0].pages.iter().find(|page| page.column == Column::Lengths).unwrap();
-    let (mut bytes, range) = (object.to_vec(), page.offset as usize..(page.offset + page.len) as usize);
+    let mut bytes = object.to_vec();
+    let range = page.offset as usize..(page.offset + page.len) as usize;
     // The least length follows the codec.
     bytes[range.start + 1] += 1;
     let checksum = xxh3_64(&bytes[range]);
@@ -224,7 +225,8 @@ fn presence_matches_the_rows() {
     let index = segment.index();
     let mut odd = OrdinalSet::none(index.streams());
     (0..index.streams()).filter(|stream| stream % 2 == 1).for_each(|stream| odd.insert(stream));
-    let (mut decided, mut undecided) = (0, 0);
+    let mut decided = 0;
+    let mut undecided = 0;
     for streams in [OrdinalSet::all(index.streams()), odd] {
         for (start, length) in [(0, 200), (0, 97), (1, 30), (50, 1), (96, 1), (97, 5), (40, 0)] {
             let at = Timestamp::from_nanos;

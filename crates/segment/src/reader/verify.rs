@@ -138,7 +138,8 @@ impl<'a> Checker<'a> {
 
     fn check(&mut self, number: u32, chunk: &Chunk) -> Result<(), ReadError> {
         let runs = chunk.streams(&mut self.decoder)?;
-        let (mut raw_bytes, mut finder) = (0, RowFinder::new(self.segment));
+        let mut raw_bytes = 0;
+        let mut finder = RowFinder::new(self.segment);
         for run in runs {
             let mut stream = self.take_stream(run.stream)?;
             let before = self.raw_bytes;
@@ -212,7 +213,8 @@ impl<'a> Checker<'a> {
         if let Some(stream) = self.open.remove(&ordinal) {
             return Ok(stream);
         }
-        let (id, spans) = (self.segment.index.stream_id(ordinal)?, self.segment.index.spans(ordinal)?);
+        let id = self.segment.index.stream_id(ordinal)?;
+        let spans = self.segment.index.spans(ordinal)?;
         Ok(StreamCheck { id, last: None, spans: spans.into(), histogram: StreamHistogram::default() })
     }
 

@@ -29,7 +29,8 @@ pub(crate) fn lines<'a>(lines: &[Value<'a>], on_text: &mut dyn FnMut(&[u8])) -> 
 
 /// Splits the values of a column. `None` if plain text is likely to be smaller.
 pub(crate) fn values<'a>(values: &[Value<'a>]) -> Option<Split<'a>> {
-    let (mut split, all) = (Split::new(values.len()), (0..values.len() as u32).collect::<Vec<_>>());
+    let mut split = Split::new(values.len());
+    let all = (0..values.len() as u32).collect::<Vec<_>>();
     let explained = words::split(values, &all, &mut split);
     (explained * 8 > values.iter().map(|value| value.text.len()).sum()).then_some(split)
 }

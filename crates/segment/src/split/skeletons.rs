@@ -13,8 +13,10 @@ const FREE_SKELETONS: usize = 64;
 
 /// Also returns the rows that are left. `None` if the lines have too many skeletons.
 pub(super) fn split<'a>(lines: &[Value<'a>]) -> Option<(Split<'a>, Vec<u32>)> {
-    let (mut split, mut others) = (Split::new(lines.len()), Vec::new());
-    let (mut scanner, mut marked) = (FieldScanner::default(), Vec::new());
+    let mut split = Split::new(lines.len());
+    let mut others = Vec::new();
+    let mut scanner = FieldScanner::default();
+    let mut marked = Vec::new();
     let mut codes: HashMap<Vec<u8>, u32> = HashMap::default();
     for (row, line) in lines.iter().enumerate() {
         let Some(kind) = scanner.scan(line.text).filter(|_| split.reserve(scanner.values.len())) else {
@@ -53,7 +55,9 @@ pub(super) fn split<'a>(lines: &[Value<'a>]) -> Option<(Split<'a>, Vec<u32>)> {
 fn add_skeleton(kind: SkeletonKind, line: &[u8], split: &mut Split<'_>) -> Option<u32> {
     let mut scanner = FieldScanner { values: Vec::new(), paths: Some(Vec::new()) };
     scanner.scan(line)?;
-    let (mut text, mut slots, mut done) = (Vec::new(), Vec::new(), 0);
+    let mut text = Vec::new();
+    let mut slots = Vec::new();
+    let mut done = 0;
     let mut repeats: HashMap<(u8, u64), u64> = HashMap::default();
     for (value, path) in scanner.values.iter().zip(scanner.paths?) {
         text.extend_from_slice(&line[done..value.start]);

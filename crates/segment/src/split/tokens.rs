@@ -23,7 +23,8 @@ const LOWER: u8 = 8;
 const UPPER: u8 = 16;
 
 static CLASSES: [u8; 256] = {
-    let (mut classes, mut byte) = ([0; 256], 0);
+    let mut classes = [0; 256];
+    let mut byte = 0;
     while byte < 256 {
         classes[byte] = match byte as u8 {
             b'0'..=b'9' => DIGIT,
@@ -65,9 +66,11 @@ pub(super) fn cut(text: &[u8], frame: &mut Vec<u8>, tokens: &mut Vec<Token>) -> 
     if text.len() > usize::from(u16::MAX) {
         return false;
     }
-    let (mut at, max_tokens) = (0, tokens.len() + MAX_TOKENS);
+    let mut at = 0;
+    let max_tokens = tokens.len() + MAX_TOKENS;
     while let Some(byte) = text.get(at) {
-        let (start, mut classes) = (at, CLASSES[usize::from(*byte)]);
+        let start = at;
+        let mut classes = CLASSES[usize::from(*byte)];
         at += 1;
         if classes == 0 {
             frame.push(*byte);

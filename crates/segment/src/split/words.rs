@@ -61,7 +61,8 @@ pub(super) fn split<'a>(values: &[Value<'a>], indexes: &[u32], split: &mut Split
     let Splitter { tokens, split, slot_tokens, .. } = splitter;
     let mut whole = None;
     for member in members {
-        let (value, code) = (values[member.value as usize], split.codes[member.value as usize]);
+        let value = values[member.value as usize];
+        let code = split.codes[member.value as usize];
         if code == WHOLE {
             split.codes[member.value as usize] = *whole.get_or_insert_with(|| split.add_whole());
             let column = split.columns.len() - 1;
@@ -80,8 +81,10 @@ pub(super) fn split<'a>(values: &[Value<'a>], indexes: &[u32], split: &mut Split
 impl<'a> Splitter<'_, 'a> {
     /// Also returns all texts, in order.
     fn find_groups(&mut self, indexes: &[u32]) -> (Vec<Group>, Vec<Member>) {
-        let (mut groups, mut members) = (Vec::<Group>::new(), Vec::with_capacity(indexes.len()));
-        let (mut numbers, mut frame) = (HashMap::<Vec<u8>, usize>::default(), Vec::new());
+        let mut groups = Vec::<Group>::new();
+        let mut members = Vec::with_capacity(indexes.len());
+        let mut numbers = HashMap::<Vec<u8>, usize>::default();
+        let mut frame = Vec::new();
         for index in indexes {
             let member = Member { value: *index, tokens: self.tokens.len() as u32 };
             members.push(member);
@@ -101,7 +104,8 @@ impl<'a> Splitter<'_, 'a> {
     /// Sets the codes of the members, and returns their explained bytes.
     fn add_templates(&mut self, group: &Group) -> usize {
         let classes: Vec<u8> = group.frame.iter().copied().filter(u8::is_ascii_alphabetic).collect();
-        let (first, count) = (group.members[0], group.members.len());
+        let first = group.members[0];
+        let count = group.members.len();
         if count < MIN_GROUP || (count < LARGE_GROUP && classes.len() > FEW_TOKENS) {
             return 0;
         }
@@ -145,7 +149,8 @@ impl<'a> Splitter<'_, 'a> {
             return None;
         }
         let max_phrases = (2 + group.members.len() / TEXTS_PER_PHRASE).min(MAX_PHRASES);
-        let (mut numbers, mut phrase) = (HashMap::<Vec<u8>, usize>::default(), Vec::new());
+        let mut numbers = HashMap::<Vec<u8>, usize>::default();
+        let mut phrase = Vec::new();
         let mut phrases = Vec::with_capacity(group.members.len());
         for member in &group.members {
             phrase.clear();
@@ -166,7 +171,9 @@ impl<'a> Splitter<'_, 'a> {
 
     /// Makes a template from a text. `slots` are its tokens that vary.
     fn add_template(&mut self, frame: &[u8], member: Member, slots: &[usize]) -> Option<u32> {
-        let (mut text, mut keys, mut token) = (Vec::new(), Vec::<(u32, ColumnKey)>::new(), 0);
+        let mut text = Vec::new();
+        let mut keys = Vec::<(u32, ColumnKey)>::new();
+        let mut token = 0;
         for byte in frame {
             if !byte.is_ascii_alphabetic() {
                 text.push(*byte);

@@ -26,7 +26,9 @@ pub(crate) fn assemble<E: From<WriteError>>(
     mut writer: SegmentWriter,
     mut put: impl FnMut(&[u8]) -> Result<(), E>,
 ) -> Result<Totals, E> {
-    let (mut runs, mut rows, mut batches) = (Vec::new(), Vec::new(), Vec::new());
+    let mut runs = Vec::new();
+    let mut rows = Vec::new();
+    let mut batches = Vec::new();
     while let Some(rank) = inputs.iter().filter_map(Input::next_rank).min().cloned() {
         let mut labels = None;
         for (number, input) in inputs.iter_mut().enumerate() {
@@ -95,7 +97,8 @@ fn put_rows<E: From<WriteError>>(
         }
     }
     for adjacent in kept.chunk_by(|one, next| one.batch == next.batch && one.row + 1 == next.row) {
-        let (batch, first) = (&batches[adjacent[0].batch as usize], adjacent[0].row as usize);
+        let batch = &batches[adjacent[0].batch as usize];
+        let first = adjacent[0].row as usize;
         writer.push_rows(batch, first..first + adjacent.len())?;
         writer.drain(put)?;
     }

@@ -60,7 +60,8 @@ pub(super) fn encode(batch: &Batch, with: ChunkEncoder<'_>) -> (Vec<Page>, Vec<B
 fn put_fields(batch: &Batch, encoder: &mut Encoder, words: &mut ChunkWords<'_>, pages: &mut Vec<Page>) {
     let lines = batch.lines().iter().zip(batch.times());
     let lines: Vec<Value<'_>> = lines.map(|(text, time)| Value { text, time: *time }).collect();
-    let (mut parts, mut head) = (PageBuffers::new(encoder), Vec::new());
+    let mut parts = PageBuffers::new(encoder);
+    let mut head = Vec::new();
     put_lines(&lines, &mut parts, &mut |text| words.add_line(text));
     parts.encoder.put_blob(&mut head, &parts.head);
     let all = [(Column::Head, head), (Column::Narrow, parts.narrow), (Column::Wide, parts.wide)];

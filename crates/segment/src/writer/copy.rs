@@ -105,7 +105,8 @@ impl SegmentWriter {
         self.end_chunk();
         let chunk = source.segment.chunk_of(source.object, number, Columns::ALL).map_err(ReadError::from)?;
         let copy = ChunkCopy { source, copied, number, chunk };
-        let (info, old_runs) = (*copy.chunk.info(), copy.chunk.streams(decoder)?);
+        let info = *copy.chunk.info();
+        let old_runs = copy.chunk.streams(decoder)?;
         let is_ascending = ordinals.is_sorted_by(|one, next| one < next);
         if !self.can_copy(source.segment) || old_runs.len() != ordinals.len() || !is_ascending {
             return Err(WriteError::Copy);
@@ -205,9 +206,12 @@ fn count_rows(
     histograms: &mut HistogramBuilder,
     decoder: &mut Decoder,
 ) -> Result<(), ReadError> {
-    let (times, lines, levels) = (chunk.times()?, chunk.lines(decoder)?, chunk.levels(decoder)?);
+    let times = chunk.times()?;
+    let lines = chunk.lines(decoder)?;
+    let levels = chunk.levels(decoder)?;
     for place in run.range() {
-        let (timestamp, line) = (Timestamp::from_nanos(times[place]), lines.get(place));
+        let timestamp = Timestamp::from_nanos(times[place]);
+        let line = lines.get(place);
         let metadata = chunk.row_metadata(place, decoder)?;
         let row = Row { timestamp, line, metadata: &metadata, level: levels.get(place) };
         let identity = RowIdentity::of(stream.id, timestamp, line, metadata.iter().copied());

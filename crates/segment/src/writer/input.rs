@@ -75,7 +75,9 @@ impl<'a> Input<'a> {
     }
 
     pub(crate) fn of_segment(segment: &'a Segment, object: &'a Bytes) -> Result<Self, WriteError> {
-        let (mut runs, mut spans, mut walk) = (Vec::<Run>::new(), Vec::new(), segment.index().walk());
+        let mut runs = Vec::<Run>::new();
+        let mut spans = Vec::new();
+        let mut walk = segment.index().walk();
         // The next row of each chunk.
         let mut starts = vec![0_u32; segment.chunks().len()];
         for stream in 0..segment.index().streams() {
@@ -83,7 +85,8 @@ impl<'a> Input<'a> {
             for span in &spans {
                 let start = starts[span.chunk as usize];
                 starts[span.chunk as usize] += span.rows;
-                let (first, last) = (span.first_time.nanos(), span.last_time.nanos());
+                let first = span.first_time.nanos();
+                let last = span.last_time.nanos();
                 runs.push(Run { stream, batch: span.chunk, rows: start..start + span.rows, first, last });
             }
         }
@@ -134,14 +137,18 @@ impl<'a> Input<'a> {
 }
 
 fn decode(segment: &Segment, object: &Bytes, number: u32) -> Result<Batch, ReadError> {
-    let (chunk, decoder) = (segment.chunk_of(object, number, Columns::ALL)?, &mut Decoder::new());
-    let (times, lines) = (chunk.times()?, chunk.lines(decoder)?);
-    let (levels, stamps) = (chunk.levels(decoder)?, chunk.stamps(decoder)?);
+    let chunk = segment.chunk_of(object, number, Columns::ALL)?;
+    let decoder = &mut Decoder::new();
+    let times = chunk.times()?;
+    let lines = chunk.lines(decoder)?;
+    let levels = chunk.levels(decoder)?;
+    let stamps = chunk.stamps(decoder)?;
     let mut batch = Batch::with_capacity(chunk.rows(), lines.buffer().len(), 0);
     for run in chunk.streams(decoder)? {
         let id = segment.index().stream_id(run.stream)?;
         for place in run.range() {
-            let (timestamp, line) = (Timestamp::from_nanos(times[place]), lines.get(place));
+            let timestamp = Timestamp::from_nanos(times[place]);
+            let line = lines.get(place);
             let metadata = chunk.row_metadata(place, decoder)?;
             let identity = RowIdentity::of(id, timestamp, line, metadata.iter().copied());
             let row = Row { timestamp, line, metadata: &metadata, level: levels.get(place) };

@@ -246,7 +246,9 @@ impl SegmentWriter {
         let mut metadata = Vec::new();
         while !rows.is_empty() {
             self.end_full_chunk();
-            let (start, mut ordinal, mut size) = (rows.start, 0, self.chunk.buffer_bytes());
+            let start = rows.start;
+            let mut ordinal = 0;
+            let mut size = self.chunk.buffer_bytes();
             let end = rows.end.min(start + MAX_CHUNK_ROWS - self.chunk.len());
             while rows.start < end && size < CHUNK_BYTES {
                 let row = batch.row(rows.start);
@@ -271,7 +273,8 @@ impl SegmentWriter {
         level: &str,
     ) -> Result<u32, WriteError> {
         let current = self.current.as_ref().ok_or(WriteError::NoStream)?;
-        let (ordinal, last) = (current.ordinal, current.last);
+        let ordinal = current.ordinal;
+        let last = current.last;
         if last.is_some_and(|last| last > time) {
             return Err(WriteError::RowOrder);
         }

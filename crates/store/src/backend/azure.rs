@@ -237,7 +237,8 @@ fn cloud(cloud: AzureEnvironment) -> (&'static str, &'static str) {
 
 fn parse_connection(text: &str) -> Option<Connection> {
     let mut connection = Connection::default();
-    let (mut protocol, mut suffix) = ("https", "core.windows.net");
+    let mut protocol = "https";
+    let mut suffix = "core.windows.net";
     for pair in text.split(';').map(str::trim).filter(|pair| !pair.is_empty()) {
         let (name, value) = pair.split_once('=')?;
         match name.to_ascii_lowercase().as_str() {

@@ -284,7 +284,8 @@ impl<'a> Blocks<'a> {
     }
 
     fn s3(&self) -> Option<SelectedStore<'a>> {
-        let (storage, common) = (self.storage, self.common);
+        let storage = self.storage;
+        let common = self.common;
         self.first(
             s3::newer(&format!("{NEWER}.s3."), &storage.object_store.s3),
             s3::older("storage_config.aws.", &storage.aws),
@@ -294,7 +295,8 @@ impl<'a> Blocks<'a> {
     }
 
     fn gcs(&self) -> Option<SelectedStore<'a>> {
-        let (storage, common) = (self.storage, self.common);
+        let storage = self.storage;
+        let common = self.common;
         self.first(
             gcs::newer(&format!("{NEWER}.gcs."), &storage.object_store.gcs),
             gcs::older("storage_config.gcs.", &storage.gcs),
@@ -304,7 +306,8 @@ impl<'a> Blocks<'a> {
     }
 
     fn azure(&self) -> Option<SelectedStore<'a>> {
-        let (storage, common) = (self.storage, self.common);
+        let storage = self.storage;
+        let common = self.common;
         self.first(
             azure::newer(&format!("{NEWER}.azure."), &storage.object_store.azure),
             azure::older("storage_config.azure.", &storage.azure),
@@ -314,7 +317,8 @@ impl<'a> Blocks<'a> {
     }
 
     fn directory(&self) -> SelectedStore<'a> {
-        let (storage, common) = (self.storage, self.common);
+        let storage = self.storage;
+        let common = self.common;
         let found = self.first(
             directory(&format!("{NEWER}.filesystem.dir"), &storage.object_store.filesystem.dir),
             directory("storage_config.filesystem.directory", &storage.filesystem.directory),

@@ -82,7 +82,8 @@ impl Fact {
         if version != VERSION {
             return Err(DecodeError::Version(version));
         }
-        let (kind, _zero) = (header.u8()?, header.u8()?);
+        let kind = header.u8()?;
+        let _zero = header.u8()?;
         let length = header.u32()? as usize;
         let mut body = Cursor(header.take(length)?);
         let checksum = header.u64()?;

@@ -64,7 +64,8 @@ mod tests {
 
     #[test]
     fn each_add_is_named_by_the_next_one() {
-        let (tenant, partition) = ("t".parse().unwrap(), Partition::Wide);
+        let tenant = "t".parse().unwrap();
+        let partition = Partition::Wide;
         let id = |number| FactId::from_u128(number);
         let mut adds = LastAdds::default();
         assert_eq!(adds.earlier(&tenant, partition, id(1)), []);

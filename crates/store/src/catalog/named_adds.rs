@@ -129,7 +129,8 @@ mod tests {
     }
 
     fn unfound(facts: &[Fact]) -> Vec<FactId> {
-        let (mut adds, mut sets) = (NamedAdds::default(), CatalogSets::default());
+        let mut adds = NamedAdds::default();
+        let mut sets = CatalogSets::default();
         for fact in facts {
             adds.apply(fact);
             sets.apply(fact);

@@ -71,7 +71,8 @@ pub(crate) async fn unlisted_requests(
     tenant: &TenantId,
     listed: &[ListedObject],
 ) -> Result<Vec<DeleteDocument>, ObjectError> {
-    let (mut named, mut found) = (BTreeSet::<DeleteRequestId>::new(), BTreeSet::new());
+    let mut named = BTreeSet::<DeleteRequestId>::new();
+    let mut found = BTreeSet::new();
     for ListedObject { name, .. } in listed {
         match DeleteDocument::of_name(name) {
             Some(DeleteDocument::Request(id)) => found.extend([id]),
@@ -108,7 +109,8 @@ impl Deletes {
         let replacement = match document {
             DeleteDocument::Request(id) => {
                 self.mark(tenant, id, Part::Cancelled).await?;
-                let (query, created) = (LOST_QUERY.to_owned(), self.0.env.clock.now());
+                let query = LOST_QUERY.to_owned();
+                let created = self.0.env.clock.now();
                 encode(&NewDelete { query, start: Timestamp::EPOCH, end: Timestamp::EPOCH, created })
             }
             DeleteDocument::LogEntry(_) => encode(&LogEntry { id: String::new(), is_cancelled: false }),

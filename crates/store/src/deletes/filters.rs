@@ -74,7 +74,8 @@ impl Deletes {
 
 impl Filters {
     fn cached(&self, wanted: &[(DeleteRequestId, &str)]) -> Option<Vec<Arc<RowFilter>>> {
-        let (known, mut room) = (self.known.lock(), MAX_FILTER_BYTES);
+        let known = self.known.lock();
+        let mut room = MAX_FILTER_BYTES;
         let mut found = Vec::with_capacity(wanted.len());
         for (id, _) in wanted {
             let filter = known.get(id).filter(|filter| filter.is_same_with(room))?;
@@ -91,7 +92,8 @@ fn compile(
     wanted: &[(DeleteRequestId, String)],
     budget: &QueryBudget,
 ) -> Vec<Arc<RowFilter>> {
-    let (mut found, mut room) = (Vec::with_capacity(wanted.len()), MAX_FILTER_BYTES);
+    let mut found = Vec::with_capacity(wanted.len());
+    let mut room = MAX_FILTER_BYTES;
     for (id, query) in wanted.iter().take_while(|_| !budget.is_stopped()) {
         let cached = known.lock().get(id).filter(|filter| filter.is_same_with(room)).cloned();
         let filter = cached.unwrap_or_else(|| Arc::new(RowFilter::new(query, room)));

@@ -163,7 +163,8 @@ impl Deletes {
         tenant: &TenantId,
         known_elsewhere: &[DeleteRequestId],
     ) -> Result<Arc<Vec<DeleteRequest>>, ObjectError> {
-        let (slot, env) = (self.slot(tenant), &self.0.env);
+        let slot = self.slot(tenant);
+        let env = &self.0.env;
         if slot.is_recent(env.clock.monotonic(), MAX_AGE) {
             slot.early.run(env, self.refresh(tenant, &slot, DELETES_LEASE)).await;
         }

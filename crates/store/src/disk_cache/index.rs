@@ -126,8 +126,10 @@ impl Index {
     pub(super) fn take_oldest(&mut self, frees_space: bool) -> Option<EvictedSlab> {
         let slab = self.slabs.pop_front()?;
         self.bytes -= on_disk(slab.bytes);
-        let (mut used, mut unused) = (Vec::new(), 0);
-        let (mut bytes, most) = (0, slab.digests.len() / 2);
+        let mut used = Vec::new();
+        let mut unused = 0;
+        let mut bytes = 0;
+        let most = slab.digests.len() / 2;
         for digest in slab.digests {
             let Some(place) = self.places.get(&digest).copied().filter(|place| place.slab == slab.number)
             else {

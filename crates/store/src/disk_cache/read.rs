@@ -45,7 +45,9 @@ pub(super) async fn read(
     if known.is_empty() {
         return found;
     }
-    let (dir, tenant, ranges) = (Arc::clone(&shared.dir), tenant.clone(), ranges.to_vec());
+    let dir = Arc::clone(&shared.dir);
+    let tenant = tenant.clone();
+    let ranges = ranges.to_vec();
     let work = move || read_all(&*dir, &tenant, segment, &ranges, known);
     let reading = async {
         let permit = Arc::clone(&shared.reads).acquire_owned().await.ok()?;

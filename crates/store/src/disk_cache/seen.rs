@@ -17,7 +17,8 @@ impl RecentRanges {
 
     /// Whether the range was seen before. Remembers it.
     pub(super) fn again(&mut self, digest: u128) -> bool {
-        let (row, mark) = (self.row(digest), mark(digest));
+        let row = self.row(digest);
+        let mark = mark(digest);
         let found = row.iter().position(|place| *place == mark);
         // Moves the range to the front and drops the last one.
         row[..=found.unwrap_or(PLACES - 1)].rotate_right(1);
@@ -26,7 +27,8 @@ impl RecentRanges {
     }
 
     pub(super) fn forget(&mut self, digest: u128) {
-        let (row, mark) = (self.row(digest), mark(digest));
+        let row = self.row(digest);
+        let mark = mark(digest);
         for place in row.iter_mut().filter(|place| **place == mark) {
             *place = 0;
         }

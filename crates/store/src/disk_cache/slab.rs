@@ -130,7 +130,8 @@ fn read_table(file: &dyn DirFile, size: u64, most_rows: u64) -> io::Result<Optio
         return Ok(None);
     };
     let trailer = read(file, trailer_at, TRAILER_BYTES)?;
-    let (offset, count) = (u64::from(u32_at(&trailer, 8)), u64::from(u32_at(&trailer, 12)));
+    let offset = u64::from(u32_at(&trailer, 8));
+    let count = u64::from(u32_at(&trailer, 12));
     let fits = offset >= HEADER_BYTES && offset + count * ROW_BYTES == trailer_at && count <= most_rows;
     if !trailer.starts_with(TABLE_MAGIC) || !fits {
         return Ok(None);
@@ -192,7 +193,8 @@ pub fn fuzz_slab(bytes: &[u8]) {
     let Ok(found) = find_entries(&memory, 7, 1000) else { return };
     assert!(found.rows.len() <= 1000);
     for row in found.rows {
-        let (begin, end) = (row.offset as usize, row.offset as usize + row.bytes as usize);
+        let begin = row.offset as usize;
+        let end = row.offset as usize + row.bytes as usize;
         let Some(head) = Head::parse(&bytes[begin..end]) else { continue };
         let Some(inside) = super::entry::check_range(&bytes[begin..end], &head.key) else { continue };
         let mut again = Vec::new();

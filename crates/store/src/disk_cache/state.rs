@@ -191,7 +191,8 @@ impl CacheTables {
 
     /// Takes the oldest jobs, up to some size.
     pub(super) fn take(&mut self, bytes: u64) -> Vec<Job> {
-        let (mut jobs, mut taken) = (Vec::new(), 0);
+        let mut jobs = Vec::new();
+        let mut taken = 0;
         while taken < bytes
             && let Some(job) = self.waiting.pop_front()
         {

@@ -247,7 +247,8 @@ impl Writer {
         active.file.append(&active.buffer)?;
         active.buffer.clear();
         let mut state = self.shared.state.lock();
-        let (mut written, mut copied) = (0, 0);
+        let mut written = 0;
+        let mut copied = 0;
         for (row, origin) in active.unpublished.drain(..) {
             let is_readable = match origin {
                 Origin::Offered { ticket } | Origin::CopiedForward { ticket } => {

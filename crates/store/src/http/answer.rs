@@ -79,7 +79,8 @@ pub fn fuzz_answer(bytes: &[u8]) {
 
 /// Text of the first XML element with this name. Error responses are flat and have no attributes.
 pub(crate) fn element(xml: &str, name: &str) -> String {
-    let (open, close) = (format!("<{name}>"), format!("</{name}>"));
+    let open = format!("<{name}>");
+    let close = format!("</{name}>");
     let inner = xml.split_once(&open).and_then(|(_, rest)| rest.split_once(&close));
     inner.map(|(text, _)| text.to_owned()).unwrap_or_default()
 }

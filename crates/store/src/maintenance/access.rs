@@ -94,7 +94,8 @@ async fn missing(
     if keys.is_empty() {
         return Ok(keys);
     }
-    let (all, present) = (keys.len(), keys_in(to, folder).await?);
+    let all = keys.len();
+    let present = keys_in(to, folder).await?;
     let present: HashSet<&str> = present.iter().map(Key::as_str).collect();
     keys.retain(|key| !present.contains(key.as_str()));
     totals.present += (all - keys.len()) as u64;

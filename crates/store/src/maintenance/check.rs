@@ -92,7 +92,8 @@ pub async fn read_facts(
     partition: Partition,
     found: &PartitionListing,
 ) -> Result<Facts, ObjectError> {
-    let (mut facts, mut adds) = (Facts::default(), NamedAdds::default());
+    let mut facts = Facts::default();
+    let mut adds = NamedAdds::default();
     for name in found.facts.keys() {
         match catalog.fact(tenant, partition, *name).await {
             Ok(Some(fact)) => {

@@ -133,7 +133,8 @@ pub(super) fn check_bytes(bytes: &Bytes, entry: &SegmentEntry, depth: Depth) -> 
         Depth::Rows => larch_segment::verify(bytes),
     };
     let segment = verified.map_err(|error| error.to_string())?;
-    let (found, totals) = (segment.provenance().id, segment.totals());
+    let found = segment.provenance().id;
+    let totals = segment.totals();
     if found != entry.id {
         return Err(format!("it is segment {found}, but the catalog names {}", entry.id));
     }

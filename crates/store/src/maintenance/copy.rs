@@ -136,7 +136,8 @@ async fn copy_object(
     object: &Object,
     sizes: &HashMap<String, u64>,
 ) -> Result<Outcome, StoreError> {
-    let ((from, ..), (to, ..)) = (route.from, route.to);
+    let (from, ..) = route.from;
+    let (to, ..) = route.to;
     let is_present = match (sizes.get(object.to.name()), presence, route.part) {
         (size, Presence::UnlessNewDelete, _) => size.is_some() || !object.to.name().starts_with("deletes/"),
         (None, ..) => false,

@@ -77,9 +77,12 @@ pub(super) async fn plan_copy(route: CopyRoute<'_>) -> Result<CopyPlan, ObjectEr
 /// Live segments, then swaps and snapshots from new to old, then adds. Removed segments are not copied, so their removal
 /// must arrive before the fact that added them.
 async fn rows(route: CopyRoute<'_>) -> Result<CopyPlan, ObjectError> {
-    let ((from, catalog, tenant), (_, _, target)) = (route.from, route.to);
+    let (from, catalog, tenant) = route.from;
+    let (_, _, target) = route.to;
     let mut plan = CopyPlan::default();
-    let (mut data, mut removals, mut adds) = (Vec::new(), Vec::new(), Vec::new());
+    let mut data = Vec::new();
+    let mut removals = Vec::new();
+    let mut adds = Vec::new();
     for (partition, day) in list_tenant(from, tenant).await?.partitions {
         // The copy gets exactly these facts, so they decide which segments it needs.
         let source = read_facts(catalog, tenant, partition, &day).await?;
@@ -91,7 +94,8 @@ async fn rows(route: CopyRoute<'_>) -> Result<CopyPlan, ObjectError> {
         let is_wanted = |entry: &&SegmentEntry| entry.embedded.is_none() && !sets.is_removed(entry.id);
         for entry in source.sets.live().filter(is_wanted) {
             let key = |tenant| Key::segment(tenant, partition, entry.id);
-            let (size, content) = (entry.object_bytes, Content::Segment(entry.clone()));
+            let size = entry.object_bytes;
+            let content = Content::Segment(entry.clone());
             data.push(Object { from: key(tenant), to: key(target), size, content });
         }
         for name in source.readable.iter().map(Fact::name) {
@@ -125,7 +129,8 @@ async fn choose_facts(
     let (store, catalog, tenant) = route.to;
     let listed = list_partition(store, tenant, partition).await?;
     let Facts { mut sets, readable, bad, .. } = read_facts(catalog, tenant, partition, &listed).await?;
-    let (mut chosen, mut adds) = (BTreeSet::new(), NamedAdds::default());
+    let mut chosen = BTreeSet::new();
+    let mut adds = NamedAdds::default();
     readable.iter().for_each(|fact| adds.apply(fact));
     // Snapshots and swaps come first, because they make older facts unnecessary.
     for fact in archive.readable.iter().rev() {
@@ -169,8 +174,11 @@ fn changes(fact: &Fact, sets: &CatalogSets) -> bool {
 /// A delete request comes after its marks, because without them a cancelled one would remove rows. The log that names
 /// the requests comes last. Another tenant keeps its own log.
 async fn documents(route: CopyRoute<'_>) -> Result<CopyPlan, ObjectError> {
-    let ((from, _, tenant), (_, _, target)) = (route.from, route.to);
-    let (mut others, mut requests, mut log) = (Vec::new(), Vec::new(), Vec::new());
+    let (from, _, tenant) = route.from;
+    let (_, _, target) = route.to;
+    let mut others = Vec::new();
+    let mut requests = Vec::new();
+    let mut log = Vec::new();
     for kind in [DocumentKind::Rules, DocumentKind::Deletes, DocumentKind::Usage] {
         let listed = list(from, &Folder::documents(tenant, kind)).await?;
         if kind == DocumentKind::Deletes {
@@ -195,7 +203,8 @@ async fn documents(route: CopyRoute<'_>) -> Result<CopyPlan, ObjectError> {
                 _ => &mut others,
             };
             let key = |tenant| Key::document(tenant, kind, &parts).map_err(ObjectError::Name);
-            let (from, to) = (key(tenant)?, key(target)?);
+            let from = key(tenant)?;
+            let to = key(target)?;
             batch.push(Object { content: Content::of_document(&from), from, to, size: info.size });
         }
     }

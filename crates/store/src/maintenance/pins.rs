@@ -40,7 +40,8 @@ pub async fn list_pins(store: &Store, tenant: &TenantId) -> Result<Vec<(String, 
 
 /// Names of active and of expired pins.
 pub fn sort_pins(listed: &[(String, ObjectInfo)], now: Timestamp) -> (Vec<String>, Vec<String>) {
-    let (mut active, mut ended) = (Vec::new(), Vec::new());
+    let mut active = Vec::new();
+    let mut ended = Vec::new();
     for (name, info) in listed {
         let Some(expiry) = pin_expiry(name, info) else { continue };
         if expiry > now { &mut active } else { &mut ended }.push(name.clone());

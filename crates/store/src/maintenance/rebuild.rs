@@ -135,7 +135,8 @@ impl Rebuild<'_> {
     ) -> Result<(), ObjectError> {
         let Self { store, catalog, env, tenant, mode } = *self;
         for (name, damage) in &facts.bad {
-            let (object, text) = (Key::fact(tenant, partition, *name).to_string(), damage.to_string());
+            let object = Key::fact(tenant, partition, *name).to_string();
+            let text = damage.to_string();
             let own = segment_of(name.id);
             let live = facts.sets.live_entry(own);
             let is_superfluous = announced.contains(&own)
@@ -283,7 +284,8 @@ fn plan_facts(
     sets: &CatalogSets,
     intact: &BTreeSet<SegmentId>,
 ) -> Plan {
-    let (mut plan, mut done) = (Plan::default(), BTreeSet::new());
+    let mut plan = Plan::default();
+    let mut done = BTreeSet::new();
     for (id, one) in &unnamed {
         if done.contains(id) {
             continue;
@@ -295,7 +297,8 @@ fn plan_facts(
             plan.adds.push(one.entry.clone());
             continue;
         }
-        let (mut outputs, mut inputs) = (Vec::new(), BTreeSet::new());
+        let mut outputs = Vec::new();
+        let mut inputs = BTreeSet::new();
         for sibling in group.iter().filter_map(|id| unnamed.get(id)) {
             outputs.push(sibling.entry.clone());
             inputs.extend(sibling.provenance.inputs.iter().copied());

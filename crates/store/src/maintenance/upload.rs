@@ -25,7 +25,8 @@ pub async fn upload_tenant(
     notify: &mut (dyn FnMut(CopyTotals) + Send),
 ) -> Result<Vec<Finding>, ObjectError> {
     let catalog = |store: &Store| Catalog::new(store.clone(), env.clone(), &Registry::default());
-    let (from_catalog, to_catalog) = (catalog(from), catalog(to));
+    let from_catalog = catalog(from);
+    let to_catalog = catalog(to);
     let route = |direction, part| CopyRoute {
         from: (from, &from_catalog, tenant),
         to: (to, &to_catalog, tenant),
@@ -104,7 +105,8 @@ mod tests {
         let bytes: Bytes = builder.finish(provenance, Effort::Fresh).unwrap().bytes.into();
         let entry =
             entry_of(&Segment::open(&bytes, bytes.len() as u64).unwrap(), bytes.len() as u64).unwrap();
-        let (partition, is_embedded) = (entry.partition, id % 2 == 1);
+        let partition = entry.partition;
+        let is_embedded = id % 2 == 1;
         if !is_embedded {
             store.put(&Key::segment(tenant, partition, entry.id), bytes.clone()).await.unwrap();
         }
@@ -117,8 +119,10 @@ mod tests {
     fn an_upload_resumes_after_each_request_and_keeps_the_rows_of_the_target() {
         for calls in 0.. {
             let (was_cut, _) = run(calls, async |world| {
-                let (env, tenant) = (&world.env, "t".parse().unwrap());
-                let (from, to) = (client(env, &SimStore::new(env.clone())), client(env, &world.store));
+                let env = &world.env;
+                let tenant = "t".parse().unwrap();
+                let from = client(env, &SimStore::new(env.clone()));
+                let to = client(env, &world.store);
                 for (store, id) in [(&from, 1), (&from, 2), (&from, 4), (&to, 5), (&to, 6)] {
                     add(env, store, &tenant, id).await;
                 }

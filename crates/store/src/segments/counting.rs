@@ -138,7 +138,8 @@ impl SegmentCounter {
         let chunks: Vec<ChunkMetadata> = (0..segment.chunks().len() as u32)
             .map(|chunk| chunk_metadata(segment, chunk, &self.counted))
             .collect();
-        let (mut spans_walk, mut texts_walk) = (segment.index().walk(), segment.index().walk());
+        let mut spans_walk = segment.index().walk();
+        let mut texts_walk = segment.index().walk();
         let mut spans: Vec<SeriesSpan> = Vec::new();
         let mut counted = counts.streams.into_iter().peekable();
         for ordinal in streams.iter() {
@@ -188,7 +189,8 @@ impl SegmentCounter {
         let cells = self.cells;
         let first = span.first_time.nanos().max(cells.start.saturating_add(1));
         let last = span.last_time.nanos().min(cells.end);
-        let (start, end) = (cells.cell_end(first).saturating_sub(cells.width), cells.cell_end(last));
+        let start = cells.cell_end(first).saturating_sub(cells.width);
+        let end = cells.cell_end(last);
         let rows = u64::from(span.rows);
         match self.gaps.last_mut() {
             Some(gap) if gap.stream == stream && gap.start <= start && start <= gap.end => {
@@ -241,7 +243,8 @@ impl CellGrid {
 
     /// The end of the cell that contains the whole span, if there is one.
     fn of_span(self, span: &SeriesSpan) -> Option<i64> {
-        let (first, last) = (span.first_time.nanos(), span.last_time.nanos());
+        let first = span.first_time.nanos();
+        let last = span.last_time.nanos();
         if first <= self.start || last > self.end {
             return None;
         }
@@ -310,7 +313,8 @@ impl Count {
                 });
             }
         }
-        let (is_of_cell, line_bytes) = (false, count.line_bytes());
+        let is_of_cell = false;
+        let line_bytes = count.line_bytes();
         Self { stream, source, end, is_of_cell, tally, line_bytes, levels: by_level.into() }
     }
 }

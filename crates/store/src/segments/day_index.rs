@@ -138,7 +138,8 @@ impl DayIndexes {
     ) -> Result<Option<Vec<SegmentId>>, DayIndexError> {
         let Some(index) = self.head(tenant, day).await? else { return Ok(None) };
         let open = OpenIndex { tenant, day, index: &index };
-        let (mut possible, mut pages_left) = (OrdinalSet::all(index.segments().len() as u32), MAX_PAGES);
+        let mut possible = OrdinalSet::all(index.segments().len() as u32);
+        let mut pages_left = MAX_PAGES;
         for group in groups {
             let mut search = search_day(&index, group);
             search.probes.retain(|probe| probe.possible().intersects(&possible));
@@ -160,7 +161,8 @@ impl DayIndexes {
     }
 
     async fn head(&self, tenant: &TenantId, day: Partition) -> Result<Option<Arc<DayIndex>>, DayIndexError> {
-        let (key, now) = ((tenant.clone(), day), self.env.clock.monotonic());
+        let key = (tenant.clone(), day);
+        let now = self.env.clock.monotonic();
         let cached = cache_call(self.heads.get(&key)).await;
         if let Some(head) = cached.filter(|head| head.read_at.plus(MAX_HEAD_AGE) > now) {
             return Ok(head.index);
@@ -175,7 +177,8 @@ impl DayIndexes {
     }
 
     async fn resolve(&self, open: OpenIndex<'_>, probe: &Probe) -> Result<OrdinalSet, DayIndexError> {
-        let (mut places, mut calls) = (Vec::new(), Vec::new());
+        let mut places = Vec::new();
+        let mut calls = Vec::new();
         let ranges: Vec<Range<u64>> = probe.ranges().collect();
         for page in ranges {
             let (part, range) = open.index.locate(&page);

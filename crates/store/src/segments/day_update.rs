@@ -129,7 +129,8 @@ async fn build(
             sources.add(segment.provenance().id, segment.filter(), &segment.index().label_names()?);
         }
     }
-    let (writer, id) = (Arc::new(sources.into_writer(PART_ENTRIES)), catalog.env().new_segment_id());
+    let writer = Arc::new(sources.into_writer(PART_ENTRIES));
+    let id = catalog.env().new_segment_id();
     let mut directories = Vec::new();
     for number in 0..writer.parts() {
         let fetched = fetch_pages(catalog, tenant, candidates, &writer, number).await?;
@@ -150,7 +151,8 @@ async fn fetch_pages(
     writer: &DayIndexWriter,
     part: usize,
 ) -> Result<Vec<Bytes>, DayIndexError> {
-    let (mut calls, mut bytes) = (Vec::new(), 0);
+    let mut calls = Vec::new();
+    let mut bytes = 0;
     for (id, range) in writer.ranges(part) {
         bytes += range.end - range.start;
         calls.push(fetch(catalog, SegmentPlace::of(tenant, candidates[&id]), range));

@@ -25,7 +25,8 @@ pub fn entry_of(segment: &Segment, object_bytes: u64) -> Result<SegmentEntry, Co
 
 /// Like [`entry_of`], without summaries of labels. Only the catalog needs them.
 pub fn plain_entry_of(segment: &Segment, object_bytes: u64) -> SegmentEntry {
-    let (provenance, totals) = (segment.provenance(), segment.totals());
+    let provenance = segment.provenance();
+    let totals = segment.totals();
     let footer_offset = segment.tail_offset();
     let footer_bytes = u32::try_from(object_bytes.saturating_sub(footer_offset)).unwrap_or(u32::MAX);
     SegmentEntry {
@@ -48,7 +49,8 @@ pub fn plain_entry_of(segment: &Segment, object_bytes: u64) -> SegmentEntry {
 
 /// All values of labels with few values.
 fn label_summaries(index: &Index) -> Result<Vec<LabelSummary>, Corrupt> {
-    let (mut summaries, mut bytes) = (Vec::new(), 0);
+    let mut summaries = Vec::new();
+    let mut bytes = 0;
     for name in index.label_names()? {
         let mut values = index.label_values(&name)?;
         if values.len() > MOST_VALUES {
@@ -86,7 +88,8 @@ mod tests {
                 builder.push(stream, &row, None).unwrap();
             }
         }
-        let (id, uploader) = (SegmentId::from_u128(7), NodeId::from_u128(9));
+        let id = SegmentId::from_u128(7);
+        let uploader = NodeId::from_u128(9);
         let provenance = Provenance::fresh(id, uploader);
         let bytes = builder.finish(provenance, Effort::Fresh).unwrap().bytes;
         let length = bytes.len() as u64;

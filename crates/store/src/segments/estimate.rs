@@ -11,9 +11,11 @@ pub fn estimate_rows(
     start: Timestamp,
     end: Timestamp,
 ) -> Result<(Vec<StreamId>, Estimate), Corrupt> {
-    let (mut ids, mut sum) = (Vec::new(), Estimate::default());
+    let mut ids = Vec::new();
+    let mut sum = Estimate::default();
     let mut chunks = OrdinalSet::none(segment.chunks().len() as u32);
-    let (mut walk, mut spans) = (segment.index().walk(), Vec::new());
+    let mut walk = segment.index().walk();
+    let mut spans = Vec::new();
     for stream in streams.iter() {
         walk.spans(stream, &mut spans)?;
         spans.retain(|span| span.first_time < end && span.last_time >= start);
@@ -34,7 +36,8 @@ pub fn estimate_rows(
 /// Scales an amount to the part of the span that lies in the time range, assuming an even distribution.
 fn share(amount: u64, span: &SeriesSpan, start: Timestamp, end: Timestamp) -> u64 {
     let nanos = |from: Timestamp, to: Timestamp| u128::from(to.nanos().abs_diff(from.nanos()));
-    let (first, last) = (span.first_time.max(start), span.last_time.min(end));
+    let first = span.first_time.max(start);
+    let last = span.last_time.min(end);
     let whole = nanos(span.first_time, span.last_time).max(1);
     let inside = if first == span.first_time && last == span.last_time { whole } else { nanos(first, last) };
     u64::try_from(u128::from(amount) * inside / whole).unwrap_or(u64::MAX)

@@ -145,7 +145,8 @@ mod tests {
 
     #[test]
     fn receivers_that_ignore_labels_keep_all_lines() {
-        let (name, value) = ("user".to_owned(), "ann".to_owned());
+        let name = "user".to_owned();
+        let value = "ann".to_owned();
         let labels =
             NeedleGroup::Labels(vec![LabelNeedle { name, value, may_be_capture: false, may_be_field: true }]);
         let mut received = larch_proto::wire::types::NeedleGroup::from(labels);

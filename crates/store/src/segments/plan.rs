@@ -29,7 +29,8 @@ impl<'a> Overlap<'a> {
         (start, end): (Timestamp, Timestamp),
     ) -> Result<Self, Corrupt> {
         let mut found = Vec::with_capacity(streams.len());
-        let (mut walk, mut spans) = (segment.index().walk(), Vec::new());
+        let mut walk = segment.index().walk();
+        let mut spans = Vec::new();
         for stream in streams.iter() {
             walk.spans(stream, &mut spans)?;
             let in_range = spans.iter().filter(|span| span.first_time < end && span.last_time >= start);
@@ -55,11 +56,13 @@ impl<'a> Overlap<'a> {
     ) -> Result<Vec<PlannedSegment>, SegmentError> {
         let place = SegmentPlace::of(tenant, entry);
         let named = named(place.key.as_str());
-        let (mut parts, mut part) = (Vec::new(), Part::default());
+        let mut parts = Vec::new();
+        let mut part = Part::default();
         let index = self.segment.index();
         let names = (*labels != CountedLabels::All).then(|| index.names_where(|name| labels.has(name)));
         let names = names.transpose().map_err(&named)?;
-        let (mut finder, mut walk) = (RowFinder::new(self.segment), index.walk());
+        let mut finder = RowFinder::new(self.segment);
+        let mut walk = index.walk();
         walk.expect_streams(self.spans.iter().filter(|(_, span)| possible.contains(span.chunk)).count());
         for (number, spans) in self.chunks().filter(|(number, _)| possible.contains(*number)) {
             let mut streams = Vec::with_capacity(spans.len());
@@ -67,7 +70,9 @@ impl<'a> Overlap<'a> {
                 let SpanPlace { first_row, line_bytes } = finder.place(*ordinal, span).map_err(&named)?;
                 let stream = part.stream(*ordinal, names.as_ref(), &mut walk).map_err(&named)?;
                 let id = index.stream_id(*ordinal).map_err(&named)?;
-                let (rows, first, last) = (span.rows, span.first_time, span.last_time);
+                let rows = span.rows;
+                let first = span.first_time;
+                let last = span.last_time;
                 streams.push(ChunkStream { stream, id, first_row, rows, first, last, line_bytes });
             }
             part.add(self.chunk(number, spans, streams));
@@ -192,7 +197,8 @@ mod tests {
         let object = Bytes::from(writer.finish().bytes);
         let segment = larch_segment::verify(&object).unwrap();
         let overlap = Overlap::new(&segment, &OrdinalSet::all(2), (Timestamp::MIN, Timestamp::MAX)).unwrap();
-        let (mut finder, mut found) = (RowFinder::new(&segment), Vec::new());
+        let mut finder = RowFinder::new(&segment);
+        let mut found = Vec::new();
         for (chunk, spans) in overlap.chunks() {
             for (stream, span) in spans {
                 found.push((chunk, *stream, finder.place(*stream, span).unwrap().first_row));

@@ -83,7 +83,8 @@ where
 impl PossibleChunks {
     /// Limits an estimate for the streams to the size of the chunks, because a stream can have many other chunks.
     pub fn limit(&self, segment: &Segment, estimate: &mut Estimate) {
-        let (mut rows, mut bytes) = (0_u64, 0_u64);
+        let mut rows = 0_u64;
+        let mut bytes = 0_u64;
         for chunk in self.chunks.iter() {
             let info = segment.directory(chunk).info();
             rows += info.rows as u64;
@@ -97,7 +98,8 @@ impl PossibleChunks {
 
 /// The same search in a day index, whose filter has segments in place of chunks.
 pub(super) fn search_day(index: &DayIndex, group: &NeedleGroup) -> GroupSearch {
-    let (count, filter) = (index.segments().len() as u32, index.filter());
+    let count = index.segments().len() as u32;
+    let filter = index.filter();
     let any_of = match group {
         NeedleGroup::Line(any_of) => return search_line(count, filter, any_of),
         NeedleGroup::Labels(any_of) => any_of,

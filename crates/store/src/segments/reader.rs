@@ -98,7 +98,8 @@ impl Segments {
         let ttl = ttl.map(Span::to_std);
         let footers = cache_of(bound, ttl, |footer: &Arc<Segment>| footer.memory_bytes());
         let pages = cache_of(bound, ttl, |page: &CachedPage| page.bytes.len() as u64);
-        let (shown_footers, shown_pages) = (footers.clone(), pages.clone());
+        let shown_footers = footers.clone();
+        let shown_pages = pages.clone();
         registry.gauge_fn(BYTES, move || {
             vec![
                 (["footers".to_owned()], shown_footers.weighted_size() as f64),
@@ -159,7 +160,8 @@ impl Segments {
                 checksums: vec![0; ranges.len()],
                 ..FetchedPages::default()
             };
-            let (mut places, mut missing) = (Vec::new(), Vec::new());
+            let mut places = Vec::new();
+            let mut missing = Vec::new();
             for (place, range) in ranges.iter().enumerate() {
                 match cache_call(self.0.pages.get(&key(range))).await {
                     Some(page) => fetched.put_hit(place, page),
@@ -225,7 +227,8 @@ impl FetchedPages {
     }
 
     fn put(&mut self, place: usize, page: CachedPage) {
-        (self.pages[place], self.checksums[place]) = (page.bytes, page.checksum);
+        self.pages[place] = page.bytes;
+        self.checksums[place] = page.checksum;
     }
 }
 
@@ -294,7 +297,8 @@ impl SegmentCaches {
         entry: &SegmentEntry,
     ) -> Result<Arc<Segment>, SegmentError> {
         let place = SegmentPlace::of(tenant, entry);
-        let (mut from, mut is_second) = (entry.footer_offset, false);
+        let mut from = entry.footer_offset;
+        let mut is_second = false;
         // If any part came from the store, the footer counts as read from there.
         let mut origin = Origin::Disk;
         // The data on disk was not the footer of this segment.
@@ -313,7 +317,8 @@ impl SegmentCaches {
             match Segment::open(&tail, place.bytes) {
                 // Entries can contain the offset of the whole tail or of its last part.
                 Err(OpenError::Short { from: begins }) if !is_second => {
-                    (from, is_second) = (begins, true);
+                    from = begins;
+                    is_second = true;
                 }
                 Ok(segment) if !is_from_disk || segment.provenance().id == entry.id => {
                     self.count("footers", origin, 1);

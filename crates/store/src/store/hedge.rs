@@ -45,9 +45,11 @@ impl Hedging {
     /// `None` if hedging is disabled.
     pub(super) fn new(settings: &HedgingSettings, env: &Env, registry: &Registry) -> Option<Self> {
         let wait = Duration::from_nanos(settings.at.nanos().try_into().unwrap_or(0));
-        let (sent, held_back) = (registry.counter(SENT).with([]), registry.counter(HELD_BACK).with([]));
+        let sent = registry.counter(SENT).with([]);
+        let held_back = registry.counter(HELD_BACK).with([]);
         let won = registry.counter(WON);
-        let (won_by_first, won_by_further) = (won.with(["original"]), won.with(["hedged"]));
+        let won_by_first = won.with(["original"]);
+        let won_by_further = won.with(["hedged"]);
         let per_second = settings.max_per_second;
         let tokens = TokenBucket::new(f64::from(per_second), u64::from(per_second), env.clock.monotonic());
         (!wait.is_zero()).then(|| Self {

@@ -64,7 +64,8 @@ impl Store {
             let request = Request::new(Operation::List, &shown, 0);
             let root = self.folder(folder);
             let listed = async {
-                let (mut names, mut to_read) = (Vec::new(), vec![root.clone()]);
+                let mut names = Vec::new();
+                let mut to_read = vec![root.clone()];
                 while let Some(folder) = to_read.pop() {
                     let list = || self.0.backing.objects().list_with_delimiter(prefix_of(&folder));
                     for inner in self.0.with_retries(request, list).await?.common_prefixes {
@@ -170,7 +171,8 @@ mod tests {
                 let name = FactName { kind: FactKind::Add, id: FactId::from_u128(id) };
                 store.put(&Key::fact(&tenant, Partition::Wide, name), "x".into()).await.unwrap();
             }
-            let (mut found, mut after): (_, Option<String>) = (Vec::new(), None);
+            let mut found = Vec::new();
+            let mut after: Option<String> = None;
             loop {
                 let folder = Folder::facts(&tenant, Partition::Wide);
                 let page = store.list(&folder, after.as_deref(), 20).await.unwrap();

@@ -53,7 +53,8 @@ const TRY_BUCKETS: [f64; 7] = [0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.0];
 impl StoreMetrics {
     pub(super) fn new(registry: &Registry, backing: &Backing) -> Self {
         let bucket = backing.bucket().to_owned();
-        let (started, failed) = (registry.counter(STARTED), registry.counter(FAILED));
+        let started = registry.counter(STARTED);
+        let failed = registry.counter(FAILED);
         // With a 0 at the start, `increase()` sees the first failure.
         for operation in OPERATIONS.map(name) {
             started.with([&bucket, operation]);

@@ -155,7 +155,8 @@ impl Upload<'_> {
     ) -> Result<(), StoreError> {
         let part_bytes = part_bytes(self.client.options.part_bytes, size);
         let send = |index: u64| async move {
-            let (start, end) = (index * part_bytes, size.min((index + 1) * part_bytes));
+            let start = index * part_bytes;
+            let end = size.min((index + 1) * part_bytes);
             let bytes = self.read(start, end - start).await?;
             let request = Request { bytes: end - start, ..self.request };
             let index = usize::try_from(index).unwrap_or(usize::MAX);

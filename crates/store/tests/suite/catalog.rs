@@ -101,7 +101,8 @@ fn set(ids: &[SegmentId]) -> BTreeSet<SegmentId> {
 #[test]
 fn what_one_announces_others_see() {
     let ((), _) = run(1, async |world: World| {
-        let (writer, reader) = (process(&world), process(&world));
+        let writer = process(&world);
+        let reader = process(&world);
         let [a, b, c] = [1, 2, 3].map(SegmentId::from_u128);
         assert!(reader.live(MAX_VIEW_AGE).await.is_empty());
         writer.add(&world, &[a, b]).await.unwrap();
@@ -125,7 +126,8 @@ fn what_one_announces_others_see() {
 #[test]
 fn small_segments_travel_inside() {
     let ((), _) = run(2, async |world: World| {
-        let (writer, reader) = (process(&world), process(&world));
+        let writer = process(&world);
+        let reader = process(&world);
         let [small, tiny, large] = [1, 2, 3].map(SegmentId::from_u128);
         let embedded = |id, byte: u8| {
             let bytes = Bytes::from((0..100).map(|at| at ^ byte).collect::<Vec<u8>>());
@@ -163,7 +165,8 @@ async fn a_bad_day(world: World) -> (BTreeSet<SegmentId>, BTreeSet<SegmentId>) {
     store.delay_puts(20, Duration::from_secs(1800));
     store.set_list_lag(Duration::from_secs(1200));
     store.tear_lists(7);
-    let (writers, readers) = ([process(&world), process(&world)], [process(&world), process(&world)]);
+    let writers = [process(&world), process(&world)];
+    let readers = [process(&world), process(&world)];
     let mut acknowledged: BTreeMap<SegmentId, Monotonic> = BTreeMap::new();
     let mut removed = BTreeSet::new();
     for step in 0..300 {
@@ -229,7 +232,8 @@ fn nothing_announced_is_ever_lost_on_a_bad_store() {
 #[test]
 fn a_snapshot_takes_the_place_of_what_it_folds() {
     let ((), _) = run(5, async |world: World| {
-        let (writer, folder) = (process(&world), process(&world));
+        let writer = process(&world);
+        let folder = process(&world);
         let ids: Vec<SegmentId> = (0..=MAX_UNFOLDED as u128).map(SegmentId::from_u128).collect();
         for id in &ids[..MAX_UNFOLDED] {
             writer.add(&world, &[*id]).await.unwrap();
@@ -267,7 +271,8 @@ fn a_snapshot_takes_the_place_of_what_it_folds() {
 #[test]
 fn a_deleted_add_is_noticed() {
     let ((), _) = run(12, async |world: World| {
-        let (writer, reader) = (process(&world), process(&world));
+        let writer = process(&world);
+        let reader = process(&world);
         let ids = [1, 2, 3].map(SegmentId::from_u128);
         let mut adds = Vec::new();
         for id in ids {
@@ -319,7 +324,8 @@ async fn newest_add(world: &World) -> FactName {
 #[test]
 fn a_bad_object_is_named_and_foreign_ones_are_left_alone() {
     let ((), _) = run(6, async |world: World| {
-        let (writer, reader) = (process(&world), process(&world));
+        let writer = process(&world);
+        let reader = process(&world);
         let id = SegmentId::from_u128(1);
         writer.add(&world, &[id]).await.unwrap();
         for name in ["team/cat/20260701/README", "team/cat/20260701/add-x", "team/cat/20260701/add-x/y"] {
@@ -362,7 +368,8 @@ fn an_add_that_comes_too_late_is_not_sent() {
             entry: SegmentEntry { partition: Partition::Wide, ..entry(SegmentId::from_u128(2)) },
             embedded_bytes: None,
         };
-        let (id, last) = (FactId::from_u128(2), in_time(&world));
+        let id = FactId::from_u128(2);
+        let last = in_time(&world);
         let error = writer.catalog.add(&tenant(), day(), id, vec![elsewhere], last).await.unwrap_err();
         assert!(matches!(error, CatalogError::Misplaced { .. }));
     });
@@ -387,7 +394,8 @@ fn a_view_is_old_if_either_clock_says_so() {
     let ((), _) = run(8, async |world: World| {
         let clock = Arc::new(SuspendedClock(Arc::clone(&world.env.clock), AtomicI64::new(0)));
         let env = Env { clock: clock.clone(), ..world.env.clone() };
-        let (writer, reader) = (process(&world), process_with(&world, env));
+        let writer = process(&world);
+        let reader = process_with(&world, env);
         assert!(reader.live(MAX_VIEW_AGE).await.is_empty());
         let id = SegmentId::from_u128(1);
         writer.add(&world, &[id]).await.unwrap();
@@ -450,7 +458,8 @@ fn those_who_ask_together_do_not_queue_for_listings() {
 #[test]
 fn of_adds_that_embed_segments_the_facts_are_read() {
     let ((), _) = run(11, async |world: World| {
-        let (writer, reader) = (process(&world), process(&world));
+        let writer = process(&world);
+        let reader = process(&world);
         let summary = |of: u32| LabelSummary { name: "x".repeat(of as usize), values: Vec::new() };
         // The fact of one add is larger than the first read.
         for (add, (entries, embedded_size)) in

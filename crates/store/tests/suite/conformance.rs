@@ -98,7 +98,8 @@ async fn whole_objects(store: &Store, tenant: &TenantId) {
 }
 
 async fn ranges(store: &Store, tenant: &TenantId) {
-    let (key, empty) = (segment(tenant, 1), segment(tenant, 2));
+    let key = segment(tenant, 1);
+    let empty = segment(tenant, 2);
     let bytes = pattern(4 << 20);
     store.put(&key, bytes.clone()).await.unwrap();
     store.put(&empty, Bytes::new()).await.unwrap();
@@ -165,7 +166,9 @@ async fn large_objects(store: &Store, tenant: &TenantId) {
     let file = folder.path().join("segment");
     std::fs::write(&file, &bytes).unwrap();
     let source = FileSource { path: file, may_link: true };
-    let (whole, sourced, filed) = (segment(tenant, 1), segment(tenant, 2), segment(tenant, 3));
+    let whole = segment(tenant, 1);
+    let sourced = segment(tenant, 2);
+    let filed = segment(tenant, 3);
     store.put(&whole, bytes.clone()).await.unwrap();
     store.put_source(&sourced, &bytes as &dyn Source).await.unwrap();
     store.put_source(&filed, &source).await.unwrap();
@@ -183,7 +186,8 @@ async fn large_objects(store: &Store, tenant: &TenantId) {
 async fn listings(store: &Store, run: &str) {
     const OBJECTS: u128 = 1_100;
     // One tenant's name is a prefix of the other's.
-    let (tenant, neighbour) = (tenant(&format!("{run}-list")), tenant(&format!("{run}-list-2")));
+    let neighbour = tenant(&format!("{run}-list-2"));
+    let tenant = tenant(&format!("{run}-list"));
     store.put(&fact(&neighbour, 1), "x".into()).await.unwrap();
     store.put(&segment(&tenant, 1), "x".into()).await.unwrap();
     let puts = stream::iter(0..OBJECTS).map(|number| {
@@ -252,7 +256,8 @@ async fn documents(store: &Store, tenant: &TenantId) {
 }
 
 async fn too_late(store: &Store, tenant: &TenantId) {
-    let (now, hour) = (env().clock.monotonic(), std::time::Duration::from_secs(3600));
+    let now = env().clock.monotonic();
+    let hour = std::time::Duration::from_secs(3600);
     let in_an_hour = Monotonic::from_start(now.since(Monotonic::from_start(Default::default())) + hour);
     store.put_before(&fact(tenant, 1), "x".into(), in_an_hour).await.unwrap();
     let passed = Monotonic::from_start(std::time::Duration::ZERO);

@@ -35,7 +35,8 @@ fn segment(id: u128) -> (Bytes, SegmentEntry) {
         let row = Row { timestamp, line: line.as_bytes(), metadata: &[], level: None };
         builder.push(stream, &row, None).unwrap();
     }
-    let (id, uploader) = (SegmentId::from_u128(id), NodeId::from_u128(1));
+    let id = SegmentId::from_u128(id);
+    let uploader = NodeId::from_u128(1);
     let provenance = Provenance::fresh(id, uploader);
     let bytes: Bytes = builder.finish(provenance, Effort::Fresh).unwrap().bytes.into();
     let opened = Segment::open(&bytes, bytes.len() as u64).unwrap();
@@ -52,7 +53,9 @@ struct Process {
 
 impl Process {
     async fn start(backing: &Backing, folder: &Path) -> Self {
-        let (env, registry, scope) = (Env::system(), Registry::default(), Scope::default());
+        let env = Env::system();
+        let registry = Registry::default();
+        let scope = Scope::default();
         let store = Store::new(backing.clone(), StoreOptions::default(), env.clone(), &registry);
         let catalog = Catalog::new(store, env, &registry);
         let segments = Segments::new(catalog, &ChunkStoreSettings::default(), &registry);

@@ -148,7 +148,9 @@ impl Server {
         let inner = scope.clone();
         scope.spawn("accept", async move {
             while let Some(Ok((stream, _))) = inner.until_cancelled(listener.accept()).await {
-                let (connection, shared, tls) = (inner.child(), shared.clone(), tls.clone());
+                let connection = inner.child();
+                let shared = shared.clone();
+                let tls = tls.clone();
                 inner.spawn("connection", async move {
                     connection.until_cancelled(shared.serve(stream, tls)).await;
                 });

@@ -119,7 +119,8 @@ async fn certificates() {
     let (pem, tls) = certificate();
     let server = Server::start_with(Trouble::default(), Some(tls)).await;
     let folder = tempfile::tempdir().unwrap();
-    let (ours, other) = (folder.path().join("ours.pem"), folder.path().join("other.pem"));
+    let ours = folder.path().join("ours.pem");
+    let other = folder.path().join("other.pem");
     std::fs::write(&ours, pem).unwrap();
     std::fs::write(&other, certificate().0).unwrap();
     let secure = |http: Value| with(&server, &[("insecure", false.into()), ("http", http)]);

@@ -29,7 +29,8 @@ fn settings(server: &Server, kind: &str) -> Value {
 
 /// Version 3 is damaged, 2 and 1 are intact, and 9 belongs to an object with a longer name.
 fn listing(kind: &str) -> String {
-    let (name, other) = (format!("p/{}", key()), format!("p/{}x", key()));
+    let name = format!("p/{}", key());
+    let other = format!("p/{}x", key());
     let xml = |item: &str, key: &str, versions: [(&String, u8); 4]| -> String {
         let one = |(name, id)| format!("<{item}><{key}>{name}</{key}><VersionId>v{id}</VersionId></{item}>");
         versions.map(one).concat()

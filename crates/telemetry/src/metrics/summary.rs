@@ -48,7 +48,8 @@ impl Summary {
     fn read(&self) -> (Vec<f64>, f64, u64) {
         let observations = self.observations.lock();
         let mut latest: Vec<f64> = observations.latest.iter().copied().collect();
-        let (sum, count) = (observations.sum, observations.count);
+        let sum = observations.sum;
+        let count = observations.count;
         drop(observations);
         latest.sort_by(f64::total_cmp);
         (latest, sum, count)

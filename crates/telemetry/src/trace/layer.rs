@@ -179,7 +179,8 @@ mod tests {
         let key = rcgen::KeyPair::generate().unwrap();
         let good = rcgen::CertificateParams::new([]).unwrap().self_signed(&key).unwrap().pem();
         let broken = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
-        let (none, bad) = ("holds no certificate in PEM form", "holds an invalid certificate");
+        let none = "holds no certificate in PEM form";
+        let bad = "holds an invalid certificate";
         for (ca, reason) in [
             (good.clone(), ""),
             (good.repeat(2), ""),

@@ -33,7 +33,8 @@ pub(super) static FUNCTIONS: &[Function] = &[
     fixed("sortByLabel", &[Type::Text, Type::Any], sort_by_label),
     fixed("reReplaceAll", &[Type::Text, Type::Text, Type::Text], re_replace_all),
     fixed("match", &[Type::Text, Type::Text], |call| {
-        let (regex, text) = (call.text(0), call.text(1));
+        let regex = call.text(0);
+        let text = call.text(1);
         with_regex(call, &regex, &text, |regex, _| Ok(Value::Bool(regex.matcher.is_match(&text))))
     }),
     fixed("safeHtml", TEXT, |call| Ok(Value::Text(call.text(0)))),
@@ -179,7 +180,8 @@ fn link<'a>(query: &[u8], tab: &[u8]) -> Value<'a> {
 /// Splits `host:port` and `[::1]:port`. `None` if there is no port.
 fn split_port(address: &[u8]) -> Option<(&[u8], &[u8])> {
     let colon = address.iter().rposition(|byte| *byte == b':')?;
-    let (host, port) = (&address[..colon], &address[colon + 1..]);
+    let host = &address[..colon];
+    let port = &address[colon + 1..];
     match host.strip_prefix(b"[") {
         Some(host) => Some((host.strip_suffix(b"]")?, port)),
         None if host.contains(&b':') => None,
@@ -226,7 +228,8 @@ fn scaled_down(mut value: f64, base: f64, units: [&'static str; 8]) -> (f64, &'s
         if value.abs() < base {
             break;
         }
-        (value, unit) = (value / base, next);
+        value = value / base;
+        unit = next;
     }
     (value, unit)
 }
@@ -237,7 +240,8 @@ fn scaled_up(mut value: f64) -> (f64, &'static str) {
         if value.abs() >= 1.0 {
             break;
         }
-        (value, unit) = (value * 1000.0, next);
+        value = value * 1000.0;
+        unit = next;
     }
     (value, unit)
 }
@@ -274,7 +278,10 @@ fn humanize_duration<'a>(call: &mut Call<'_, 'a>) -> CallResult<'a> {
     }
     let sign = if value < 0.0 { "-" } else { "" };
     let whole = value.abs() as u64;
-    let (days, hours, minutes, seconds) = (whole / 86_400, whole / 3600 % 24, whole / 60 % 60, whole % 60);
+    let days = whole / 86_400;
+    let hours = whole / 3600 % 24;
+    let minutes = whole / 60 % 60;
+    let seconds = whole % 60;
     let text = match (days, hours, minutes) {
         (0, 0, 0) => return shown(call, &format!("{sign}%.4gs"), value.abs()),
         (0, 0, _) => format!("{sign}{minutes}m {seconds}s"),

@@ -79,7 +79,8 @@ fn less(first: &Value<'_>, other: &Value<'_>) -> Result<bool, CallError> {
 }
 
 fn less_or_equal(call: &Call<'_, '_>) -> Result<bool, CallError> {
-    let (first, other) = (call.any(0), call.any(1));
+    let first = call.any(0);
+    let other = call.any(1);
     Ok(less(first, other)? || equals(call, first, other)?)
 }
 

@@ -16,7 +16,8 @@ pub(super) static FUNCTIONS: &[Function] = &[
     fixed("regexReplaceAll", THREE, |call| replace(call, Replacement::Expanded)),
     fixed("regexReplaceAllLiteral", THREE, |call| replace(call, Replacement::Literal)),
     fixed("count", &[Type::Text, Type::Text], |call| {
-        let (regex, text) = (call.text(0), call.text(1));
+        let regex = call.text(0);
+        let text = call.text(1);
         let count = with_regex(call, &regex, &text, |regex, budget| regex.count(&text, budget))?;
         Ok(Value::int(i64::try_from(count).unwrap_or(i64::MAX)))
     }),
@@ -179,7 +180,9 @@ pub(super) fn with_regex<T>(
 }
 
 pub(super) fn replace<'a>(call: &mut Call<'_, 'a>, replacement: Replacement) -> CallResult<'a> {
-    let (regex, text, new) = (call.text(0), call.text(1), call.text(2));
+    let regex = call.text(0);
+    let text = call.text(1);
+    let new = call.text(2);
     let replaced =
         with_regex(call, &regex, &text, |regex, budget| regex.replace_all(&text, &new, replacement, budget))?;
     Ok(Value::text(replaced))

@@ -161,7 +161,9 @@ fn trunc<'a>(count: i64, text: &Text<'a>) -> Value<'a> {
 }
 
 fn substr<'a>(call: &mut Call<'_, 'a>) -> CallResult<'a> {
-    let (start, end, text) = (call.int(0), call.int(1), call.text(2));
+    let start = call.int(0);
+    let end = call.int(1);
+    let text = call.text(2);
     let len = text.len();
     let out_of_bounds =
         |what: String| Err(CallError::Invalid(format!("runtime error: slice bounds out of range {what}")));

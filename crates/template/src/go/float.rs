@@ -62,7 +62,8 @@ fn scan(text: &[u8]) -> Option<FloatSyntax<'_>> {
 
 /// Checks for digits with at most one point, optionally followed by an exponent. Ignores underscores.
 fn is_decimal(body: &[u8]) -> bool {
-    let (mut digits, mut points) = (0, 0);
+    let mut digits = 0;
+    let mut points = 0;
     let mut rest = body;
     while let Some((byte, tail)) = rest.split_first() {
         match byte {
@@ -105,7 +106,8 @@ pub fn underscores_separate_digits(body: &[u8]) -> bool {
 fn hexadecimal(text: &[u8]) -> Option<f64> {
     let mut mantissa: u64 = 0;
     let mut exponent: i64 = 0;
-    let (mut digits, mut seen_point) = (0, false);
+    let mut digits = 0;
+    let mut seen_point = false;
     let mut rest = text;
     loop {
         let (byte, tail) = rest.split_first()?;
@@ -249,7 +251,8 @@ fn hexadecimal_text(value: f64, precision: Option<usize>) -> String {
     let digits = precision.unwrap_or(15);
     if digits < 15 {
         let dropped = 60 - 4 * digits;
-        let (rest, half) = (mantissa & ((1 << dropped) - 1), 1_u64 << (dropped - 1));
+        let rest = mantissa & ((1 << dropped) - 1);
+        let half = 1_u64 << (dropped - 1);
         mantissa >>= dropped;
         if rest > half || (rest == half && mantissa & 1 == 1) {
             mantissa += 1;
@@ -267,7 +270,8 @@ fn hexadecimal_text(value: f64, precision: Option<usize>) -> String {
     };
     let point = if fraction.is_empty() { "" } else { "." };
     let exponent_sign = if exponent < 0 { '-' } else { '+' };
-    let (lead, exponent) = (mantissa >> 60, exponent.abs());
+    let lead = mantissa >> 60;
+    let exponent = exponent.abs();
     format!("{}0x{lead}{point}{fraction}p{exponent_sign}{exponent:02}", sign(value))
 }
 

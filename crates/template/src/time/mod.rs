@@ -99,7 +99,8 @@ impl Time {
             Zone::Utc => "time.UTC".to_owned(),
             other => format!("time.Location({:?})", other.name_at(self.seconds)),
         };
-        let (month, nanos) = (month_name(c.month), self.nanos);
+        let month = month_name(c.month);
+        let nanos = self.nanos;
         format!(
             "time.Date({}, time.{month}, {}, {}, {}, {}, {nanos}, {zone})",
             c.year, c.day, c.hour, c.minute, c.second

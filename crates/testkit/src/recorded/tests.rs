@@ -8,7 +8,8 @@ const CASES: &str = include_str!("../../../../tests/conformance/cases.jsonl");
 fn recorded_responses_match_themselves_and_nothing_less() {
     for line in CASES.lines() {
         let case: Value = serde_json::from_str(line).expect(line);
-        let (status, body) = (case["expect"]["status"].as_u64().expect(line) as u16, &case["expect"]["body"]);
+        let status = case["expect"]["status"].as_u64().expect(line) as u16;
+        let body = &case["expect"]["body"];
         assert_eq!(difference(&case, status, body), None, "{line}");
         assert!(difference(&case, 500, body).is_some(), "{line}");
         assert!(difference(&case, status, &json!("")).is_some(), "{line}");

@@ -101,7 +101,8 @@ impl SimDir {
     /// A copy with only the files and bytes that are certain to survive a power cut.
     #[must_use]
     pub fn synced(&self) -> Self {
-        let (state, copy) = (self.disk.state.lock(), Self::new(0));
+        let state = self.disk.state.lock();
+        let copy = Self::new(0);
         for (name, file) in state.durable_names.iter().filter(|(name, _)| state.names.contains_key(*name)) {
             let Content { bytes, synced, .. } = &state.files[*file];
             copy.overwrite(name, &bytes[..bytes.len().min(*synced)]).expect("an empty disk has room");
@@ -112,7 +113,8 @@ impl SimDir {
     /// A copy of all files as they are now, like the snapshot of a volume.
     #[must_use]
     pub fn snapshot(&self) -> Self {
-        let (state, copy) = (self.disk.state.lock(), Self::new(self.disk.random.next_u64()));
+        let state = self.disk.state.lock();
+        let copy = Self::new(self.disk.random.next_u64());
         for (name, file) in &state.names {
             let mut new = copy.create(name).expect("names are unique");
             new.append(&state.files[*file].bytes).and_then(|()| new.sync()).expect("an empty disk has room");

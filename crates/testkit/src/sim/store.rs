@@ -243,7 +243,8 @@ impl SimStore {
 
     fn note_put(&self, path: &Path) {
         self.note_change();
-        let (monotonic, now) = (self.0.env.clock.monotonic(), self.0.clock.now());
+        let monotonic = self.0.env.clock.monotonic();
+        let now = self.0.clock.now();
         self.0.put_at.lock().entry(path.clone()).or_insert((monotonic, now));
     }
 
@@ -261,7 +262,8 @@ impl SimStore {
 
     /// Objects that a listing shows, given its lag.
     fn listed(&self, objects: Vec<ObjectMeta>) -> Vec<ObjectMeta> {
-        let (now, most) = (self.0.env.clock.monotonic(), self.0.list_lag_ms.load(Ordering::Relaxed));
+        let now = self.0.env.clock.monotonic();
+        let most = self.0.list_lag_ms.load(Ordering::Relaxed);
         let page = self.0.list_page.load(Ordering::Relaxed);
         let mut lag = Duration::from_millis(most);
         let mut shown = Vec::new();
@@ -345,7 +347,8 @@ impl ObjectStore for SimStore {
     }
 
     fn list(&self, prefix: Option<&Path>) -> BoxStream<'static, Result<ObjectMeta>> {
-        let (store, prefix) = (self.clone(), prefix.cloned());
+        let store = self.clone();
+        let prefix = prefix.cloned();
         let listing = async move { store.list_now(prefix.as_ref()).await };
         let each = |shown: Vec<ObjectMeta>| stream::iter(shown.into_iter().map(Ok));
         stream::once(listing).map_ok(each).try_flatten().boxed()

@@ -63,7 +63,9 @@ impl Report for CostliestQueries {
     fn finish(mut self) -> impl Serialize {
         let mut queries = Vec::new();
         for ((tenant, name), cost) in self.take_costliest(self.limit) {
-            let (query, key, seconds) = (name.text, name.key, cost.millis as f64 / 1000.0);
+            let query = name.text;
+            let key = name.key;
+            let seconds = cost.millis as f64 / 1000.0;
             queries.push(Row { tenant, query, key, runs: cost.runs, scanned_bytes: cost.bytes, seconds });
         }
         Body { queries }

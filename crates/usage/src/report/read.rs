@@ -78,7 +78,8 @@ impl Reader {
         selection: Selection,
         report: R,
     ) -> Result<String, ReportError> {
-        let (turn, days) = (self.wait_for_turn(&selection).await?, selection.from..=selection.to);
+        let turn = self.wait_for_turn(&selection).await?;
+        let days = selection.from..=selection.to;
         let warnings = Vec::from_iter(self.expiry_warning(selection.from));
         let run = Run { report, selection, own_parts: Vec::new(), warnings, _turn: turn };
         // Memory comes first. A part that leaves it afterwards is known, and one that has left it is in the store.
@@ -163,7 +164,8 @@ impl<R: Report> Run<R> {
     }
 
     fn finish(self) -> Result<String, ReportError> {
-        let (from, to) = (date(self.selection.from), date(self.selection.to));
+        let from = date(self.selection.from);
+        let to = date(self.selection.to);
         Ok(serde_json::to_string(&Body { from, to, report: self.report.finish(), warnings: self.warnings })?)
     }
 }

@@ -24,7 +24,8 @@ impl Selection {
         let first_of_month = format!("{}01", &to.to_string()[..6]).parse().unwrap_or(to);
         let from = read_day(form, "from")?.unwrap_or(first_of_month);
         if from > to {
-            let (from, to) = (date(from), date(to));
+            let from = date(from);
+            let to = date(to);
             return Err(ReportError::Parameter(format!("from ({from}) is after to ({to})")));
         }
         if to.start().since(from.start()) >= Span::from_days(MAX_DAYS) {

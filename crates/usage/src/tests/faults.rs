@@ -31,18 +31,22 @@ async fn sleep_until_before_midnight(world: &World, before: Duration) {
 fn kills_and_outages_lose_only_the_documented_counts() {
     for seed in 0..30 {
         sim::run(seed, |world: World| async move {
-            let (env, store) = (&world.env, &world.store);
+            let env = &world.env;
+            let store = &world.store;
             sleep_until_before_midnight(&world, 30 * MINUTE).await;
             store.set_latency(Duration::from_millis(env.random.below(500)));
             // Each process with its pushes and their times.
             let mut running: Vec<(TestProcess, Vec<(usize, Monotonic)>)> =
                 Vec::from_iter((0..3).map(|_| (TestProcess::start(&world), Vec::new())));
-            let (mut may_be_lost, mut pushes) = (Vec::new(), 0);
+            let mut may_be_lost = Vec::new();
+            let mut pushes = 0;
             // The store has worked for long enough before this time, and may have failed since.
-            let (mut safe_until, mut well_since) = (env.clock.monotonic(), Some(env.clock.monotonic()));
+            let mut safe_until = env.clock.monotonic();
+            let mut well_since = Some(env.clock.monotonic());
             for _ in 0..400 {
                 env.sleep(Duration::from_millis(env.random.below(20_000))).await;
-                let (now, place) = (env.clock.monotonic(), env.random.below(3) as usize);
+                let now = env.clock.monotonic();
+                let place = env.random.below(3) as usize;
                 if well_since.is_some_and(|since| now.since(since) >= 2 * MINUTE) {
                     safe_until = now;
                 }
@@ -103,9 +107,12 @@ fn heal(world: &World) {
 
 /// Runs two compactors at once for a week, and checks that each report in between is complete.
 async fn compact_with_faults(world: &World) {
-    let (env, store) = (&world.env, &world.store);
-    let (want, days) = (stored_bytes(env, store).await, env.clock.now().day());
-    let (first, second) = (compaction(world, 0), compaction(world, 0));
+    let env = &world.env;
+    let store = &world.store;
+    let want = stored_bytes(env, store).await;
+    let days = env.clock.now().day();
+    let first = compaction(world, 0);
+    let second = compaction(world, 0);
     for _ in 0..28 {
         env.sleep(DAY / 4).await;
         store.set_list_lag(20 * MINUTE);

@@ -32,7 +32,8 @@ async fn damage(world: &World, end: &str) -> Key {
 #[test]
 fn thousands_of_tenants_cost_one_write_and_idle_processes_none() {
     sim::run(1, |world: World| async move {
-        let (busy, _idle) = (TestProcess::start(&world), TestProcess::start(&world));
+        let busy = TestProcess::start(&world);
+        let _idle = TestProcess::start(&world);
         for tenant in 0..5000 {
             busy.add(&format!("t{tenant}"), stored("cart", ""), 1);
         }
@@ -67,8 +68,10 @@ fn a_compactor_with_a_wrong_clock_deletes_nothing() {
 #[test]
 fn damage_is_reported_and_never_summed_and_a_restore_repairs_it() {
     sim::run(1, |world: World| async move {
-        let (env, archive) = (&world.env, SimStore::new(world.env.clone()));
-        let (store, backup) = (client(env, &world.store), client(env, &archive));
+        let env = &world.env;
+        let archive = SimStore::new(world.env.clone());
+        let store = client(env, &world.store);
+        let backup = client(env, &archive);
         let from = env.clock.now().to_string()[..10].to_owned();
         pass_days(&world, 1, 0).await;
         assert!(copy_usage(env, (&store, &backup), &mut CopyTotals::default()).await.unwrap().is_empty());
@@ -103,8 +106,10 @@ fn a_damaged_sum_keeps_its_parts() {
 #[test]
 fn an_object_of_a_newer_version_is_neither_replaced_nor_called_damaged() {
     sim::run(1, |world: World| async move {
-        let (env, archive) = (&world.env, SimStore::new(world.env.clone()));
-        let (store, backup) = (client(env, &world.store), client(env, &archive));
+        let env = &world.env;
+        let archive = SimStore::new(world.env.clone());
+        let store = client(env, &world.store);
+        let backup = client(env, &archive);
         pass_days(&world, 1, 0).await;
         copy_usage(env, (&store, &backup), &mut CopyTotals::default()).await.unwrap();
         let key = damage(&world, "-closed").await;
@@ -120,8 +125,10 @@ fn an_object_of_a_newer_version_is_neither_replaced_nor_called_damaged() {
 #[test]
 fn a_copy_never_replaces_newer_totals() {
     sim::run(1, |world: World| async move {
-        let (env, archive) = (&world.env, SimStore::new(world.env.clone()));
-        let (store, backup) = (client(env, &world.store), client(env, &archive));
+        let env = &world.env;
+        let archive = SimStore::new(world.env.clone());
+        let store = client(env, &world.store);
+        let backup = client(env, &archive);
         let process = TestProcess::start(&world);
         for want in 1..4 {
             process.push(1);

@@ -66,12 +66,15 @@ impl TestProcess {
     }
 
     pub(super) fn with_settings(env: &Env, store: &SimStore, settings: &UsageSettings) -> Self {
-        let (store, meter, scope) = (client(env, store), UsageMeter::default(), Scope::default());
+        let store = client(env, store);
+        let meter = UsageMeter::default();
+        let scope = Scope::default();
         let ledger = Ledger::new(env.clone(), meter.clone(), settings.keep_queries);
         let recorder = Recorder::new(env.clone(), store.clone(), ledger, &Registry::default());
         let reader = Reader::new(env.clone(), store, recorder.clone(), settings.retention);
         let router = crate::http::routes(reader, Tenancy::Header);
-        let (writer, stop) = (recorder.clone(), scope.clone());
+        let writer = recorder.clone();
+        let stop = scope.clone();
         scope.spawn("store usage", async move {
             stop.until_cancelled(Box::pin(writer.write_forever())).await;
         });

@@ -15,7 +15,8 @@ use crate::UsageSettings;
 
 /// Fills two days through two processes. The returned one has counts that are stored, and others that are not.
 async fn with_two_days(world: &World) -> TestProcess {
-    let (first, second) = (TestProcess::start(world), TestProcess::start(world));
+    let first = TestProcess::start(world);
+    let second = TestProcess::start(world);
     let query = |process: &TestProcess, tenant: &str, text: &str, bytes| {
         let name = QueryName { text: text.into(), key: "ann".into() };
         let cost = QueryCost { bytes, runs: 1, millis: 250 };
@@ -123,7 +124,8 @@ fn warns_of_days_that_have_expired() {
 #[test]
 fn warns_a_tenant_that_has_found_no_room() {
     sim::run(1, |world: World| async move {
-        let (writer, reader) = (TestProcess::start(&world), TestProcess::start(&world));
+        let writer = TestProcess::start(&world);
+        let reader = TestProcess::start(&world);
         for tenant in 0..50_000 {
             writer.add(&tenant.to_string(), stored("cart", ""), 1);
         }

@@ -132,7 +132,8 @@ impl Flags {
             settings.wal.dir = PathBuf::new();
         }
         if let Some(file) = self.value("positions.file") {
-            (settings.positions.filename, settings.positions.replaced) = (file.into(), None);
+            settings.positions.filename = file.into();
+            settings.positions.replaced = None;
         }
         Ok(settings)
     }
@@ -208,9 +209,10 @@ impl Flags {
     fn set_clients(&self, clients: &mut Vec<ClientSettings>) -> Result<(), String> {
         let from_environment = |variable| self.variable(variable).filter(|_| clients.is_empty());
         let given = |flag, variable| self.value(flag).or(from_environment(variable));
-        let (url, tenant) = (given("url", "LARCH_ADDR"), given("tenant", "LARCH_TENANT"));
-        let (token_file, authorities) =
-            (given("token-file", "LARCH_TOKEN_FILE"), given("ca-cert", "LARCH_CA_CERT"));
+        let url = given("url", "LARCH_ADDR");
+        let tenant = given("tenant", "LARCH_TENANT");
+        let token_file = given("token-file", "LARCH_TOKEN_FILE");
+        let authorities = given("ca-cert", "LARCH_CA_CERT");
         let token = from_environment("LARCH_TOKEN").filter(|_| token_file.is_none());
         if clients.is_empty() {
             clients.push(ClientSettings { url: push_url("localhost:3100"), ..ClientSettings::default() });
@@ -289,7 +291,9 @@ impl Flags {
 /// As in Promtail, the standard input replaces the sources of the first job, and gets its labels and stages.
 fn stdin_job(first: Option<&JobSettings>) -> JobSettings {
     let mut job = JobSettings::default();
-    (job.own.job_name, job.own.join_stack_traces, job.sources.stdin) = ("stdin".to_owned(), true, true);
+    job.own.job_name = "stdin".to_owned();
+    job.own.join_stack_traces = true;
+    job.sources.stdin = true;
     if let Some(first) = first {
         job.own.join_stack_traces = first.own.join_stack_traces;
         job.own.detect_framing = first.own.detect_framing || first.sources.has_container_files();

@@ -48,8 +48,8 @@ pub(super) async fn serve(
     level: &LevelHandle,
 ) -> Result<(), String> {
     let no_signals = |error| format!("cannot catch signals: {error}");
-    let (mut stops, mut hangups) =
-        (Signals::catch().map_err(no_signals)?, signal(SignalKind::hangup()).map_err(no_signals)?);
+    let mut stops = Signals::catch().map_err(no_signals)?;
+    let mut hangups = signal(SignalKind::hangup()).map_err(no_signals)?;
     raise_descriptor_limit();
     let (reloads, mut requests) = mpsc::channel(1);
     let pages = Pages { shared: shared.clone(), settings: Arc::new(Mutex::new(settings.clone())), reloads };
@@ -200,7 +200,8 @@ fn endpoints(settings: &Settings, shared: &Shared) -> Result<Vec<Arc<Endpoint>>,
 
 /// Prints the lines of a dry run. It ends when nobody reads them, as in `| head`.
 fn printer(scope: &Scope, control: &Arc<Control>) -> Inspector {
-    let (scope, control) = (scope.clone(), Arc::clone(control));
+    let scope = scope.clone();
+    let control = Arc::clone(control);
     Arc::new(move |text| match writeln!(std::io::stdout(), "{text}") {
         Err(error) if error.kind() == ErrorKind::BrokenPipe => control.enter(Phase::Stopping),
         Err(error) => scope.fail("dry-run", error.to_string()),

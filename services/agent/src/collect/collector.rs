@@ -124,9 +124,13 @@ impl Collector {
             job.tails_from_end &= book.since.is_none();
             let job = Arc::new(job);
             for (client, outlet) in outlets.iter().enumerate() {
-                let (job, client_key, claims) = (Arc::clone(&job), outlet.key.clone(), Claims::default());
-                let (disk, board, metrics, inspector) =
-                    (Arc::clone(&disk), board.clone(), metrics.clone(), inspector.clone());
+                let job = Arc::clone(&job);
+                let client_key = outlet.key.clone();
+                let claims = Claims::default();
+                let disk = Arc::clone(&disk);
+                let board = board.clone();
+                let metrics = metrics.clone();
+                let inspector = inspector.clone();
                 lanes.push(Arc::new(Lane {
                     job,
                     client,

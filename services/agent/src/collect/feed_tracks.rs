@@ -48,7 +48,8 @@ impl FeedTracks {
     }
 
     pub(super) fn restore(&mut self, lane: &Lane, mut page: Page) {
-        let (place, flow) = (page.place.take().unwrap_or_default(), lane.restore_flow(page));
+        let place = page.place.take().unwrap_or_default();
+        let flow = lane.restore_flow(page);
         let key = FeedKey {
             job: Arc::clone(&lane.job.name),
             name: String::from_utf8_lossy(&flow.key.name).into_owned(),
@@ -192,12 +193,15 @@ impl FeedTrack {
     }
 
     fn mark_used(&mut self, time: Timestamp) {
-        (self.place.used, self.has_new_place, self.is_forgotten) = (time.nanos(), true, false);
+        self.place.used = time.nanos();
+        self.has_new_place = true;
+        self.is_forgotten = false;
     }
 }
 
 fn spool(entries: Vec<Entry>) -> Spool {
-    let (mut spool, mut indexes) = (Spool::default(), BTreeMap::new());
+    let mut spool = Spool::default();
+    let mut indexes = BTreeMap::new();
     for Entry { stream, timestamp, line, metadata } in entries {
         let index = *indexes.entry(stream.id()).or_insert_with(|| {
             spool.streams.push(Pairs::of_labels(stream.labels()));

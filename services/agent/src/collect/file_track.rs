@@ -81,7 +81,8 @@ impl FileTrack {
             Access::Read(labels) => {
                 if self.target_labels.as_ref() != Some(labels) {
                     self.labels = Some(self.labels_of_lines(labels));
-                    (self.target_labels, self.tail.has_new_place) = (Some(Arc::clone(labels)), true);
+                    self.target_labels = Some(Arc::clone(labels));
+                    self.tail.has_new_place = true;
                 }
                 Mode::Reading
             }
@@ -92,7 +93,8 @@ impl FileTrack {
             Access::Unknown => Mode::Dormant,
             Access::Dropped => {
                 self.tail.has_new_place |= self.labels.is_some();
-                (self.labels, self.target_labels) = (None, None);
+                self.labels = None;
+                self.target_labels = None;
                 Mode::Dormant
             }
         };
@@ -340,7 +342,8 @@ impl FileTrack {
     fn report_cut_line(&mut self) {
         self.lane.metrics.file_errors.with(["line_too_long"]).inc();
         if !std::mem::replace(&mut self.has_cut_lines, true) {
-            let (path, limit) = (self.tail.path.display(), self.lane.job.format.max_line_bytes);
+            let path = self.tail.path.display();
+            let limit = self.lane.job.format.max_line_bytes;
             warn!(%path, limit, "a line is too long, and was cut: raise limits_config.max_line_size");
         }
     }
@@ -365,7 +368,8 @@ impl FileTrack {
             self.row = None;
             return;
         }
-        let (position, is_reading) = (self.position().unwrap_or(0), self.is_reading());
+        let position = self.position().unwrap_or(0);
+        let is_reading = self.is_reading();
         let row =
             self.row.get_or_insert_with(|| self.lane.board.add(&self.lane.job.name, TargetKind::File, &path));
         row.update(|state| {

@@ -84,9 +84,10 @@ impl FileTracks {
     }
 
     pub(super) fn restore(&mut self, lane: &Arc<Lane>, mut page: Page, imports: &Imports, moment: Moment) {
-        let (mut place, finished) =
-            (page.place.take().unwrap_or_default(), page.finished.take().unwrap_or_default());
-        let (labels, flow) = (place.labels.take(), lane.restore_flow(page));
+        let mut place = page.place.take().unwrap_or_default();
+        let finished = page.finished.take().unwrap_or_default();
+        let labels = place.labels.take();
+        let flow = lane.restore_flow(page);
         let mut tail =
             Tail::restore(OsStr::from_bytes(&flow.key.name).into(), place, finished.marks, moment.now);
         tail.import(imports);
@@ -162,7 +163,8 @@ impl FileTracks {
         let mut is_decoder_taken = self.tracks.iter().any(|track| track.tail.has_large_decoder());
         let mut order: Vec<&mut FileTrack> = self.tracks.iter_mut().collect();
         order.sort_by_key(|track| track.served);
-        let (before, mut bytes) = (self.blocks, 0);
+        let before = self.blocks;
+        let mut bytes = 0;
         for track in order {
             if is_decoder_taken
                 && track.tail.needs_large_decoder(track.flow.next_to_replay().is_some())

@@ -59,7 +59,8 @@ impl Flow {
     /// A page without a checkpoint starts a new flow.
     pub(super) fn restore(page: Page, pipeline: &Arc<Pipeline>, inspector: Option<&Inspector>) -> Self {
         let is_in_ledger = page.checkpoint.is_some();
-        let (key, checkpoint) = (page.key.unwrap_or_default(), page.checkpoint.unwrap_or_default());
+        let key = page.key.unwrap_or_default();
+        let checkpoint = page.checkpoint.unwrap_or_default();
         let mut runner = Runner::restore(pipeline, &checkpoint.stages).unwrap_or_else(|error| {
             warn!(job = key.job, %error, "the lines that the stages held back are lost");
             Runner::new(pipeline)
@@ -152,8 +153,11 @@ impl Flow {
         let Some(step) = self.steps.get((self.applied - self.checkpoint.next_step) as usize) else {
             return 0;
         };
-        let (bytes, now) = (step.bytes(), Timestamp::from_nanos(step.time));
-        let (ties, receipt, inspector) = (&mut self.ties, &self.receipt, self.inspector.as_ref());
+        let bytes = step.bytes();
+        let now = Timestamp::from_nanos(step.time);
+        let ties = &mut self.ties;
+        let receipt = &self.receipt;
+        let inspector = self.inspector.as_ref();
         let mut shown = Vec::new();
         let mut emit = |row: Row<'_>| {
             let timestamp = match row.has_own_timestamp {
@@ -194,7 +198,8 @@ impl Flow {
             if let Some((checkpoint, _)) = self.next.take_if(|(_, receipt)| receipt.open_bytes() == 0) {
                 let done = self.steps.drain(..(checkpoint.next_step - self.checkpoint.next_step) as usize);
                 self.pending_bytes -= done.map(|step| step.bytes()).sum::<u64>();
-                (self.checkpoint, self.has_new_checkpoint) = (checkpoint, true);
+                self.checkpoint = checkpoint;
+                self.has_new_checkpoint = true;
             }
             let is_due = |(bytes, opened): (u64, Monotonic)| {
                 bytes >= CHECKPOINT_BYTES || now.since(opened) >= CHECKPOINT_AGE
@@ -202,7 +207,8 @@ impl Flow {
             if self.next.is_some() || !self.open.is_some_and(|open| is_urgent || is_due(open)) {
                 return;
             }
-            let (stages, ties) = (self.runner.save(), self.ties.save());
+            let stages = self.runner.save();
+            let ties = self.ties.save();
             let checkpoint = Checkpoint { next_step: self.applied, stages, ties, free_time: self.free_time };
             self.next = Some((checkpoint, std::mem::take(&mut self.receipt)));
             self.open = None;
@@ -220,7 +226,8 @@ impl Flow {
             self.steps.iter().filter(|step| is_whole || step.number >= self.recorded).cloned().collect();
         let checkpoint = (is_whole || self.has_new_checkpoint).then(|| self.checkpoint.clone());
         self.recorded = self.checkpoint.next_step + self.steps.len() as u64;
-        (self.is_in_ledger, self.has_new_checkpoint) = (true, false);
+        self.is_in_ledger = true;
+        self.has_new_checkpoint = false;
         Page { id: self.id, key: is_whole.then(|| self.key.clone()), checkpoint, steps, ..Page::default() }
     }
 

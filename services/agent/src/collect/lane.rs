@@ -57,7 +57,8 @@ impl Lane {
     }
 
     pub(super) fn new_flow(&self, id: u64, is_feed: bool, name: &[u8]) -> Flow {
-        let (job, client) = (self.job.name.to_string(), self.client_key.clone());
+        let job = self.job.name.to_string();
+        let client = self.client_key.clone();
         let key = TrackKey { job, client, is_feed, name: name.to_vec() };
         self.restore_flow(Page { id, key: Some(key), ..Page::default() })
     }

@@ -158,7 +158,8 @@ impl Outlet {
 
     /// When the staged rows make a batch.
     pub(super) fn commit_due(&self) -> Option<Monotonic> {
-        let (created, settings) = (self.staged.first()?.created, &self.outbox.settings);
+        let created = self.staged.first()?.created;
+        let settings = &self.outbox.settings;
         let is_full = self.staged_bytes >= settings.batchsize.as_usize() || !self.has_room_for(1);
         Some(if is_full { created } else { created.plus(settings.batchwait.to_std()) })
     }

@@ -71,8 +71,10 @@ pub(super) fn repair(settings: &PositionSettings, disk: &dyn Disk, book: &mut Bo
             let is_same = (file.mark.inode, file.mark.first_line) == (position.inode, position.first_line);
             // An older position may belong to an earlier file at the path.
             if is_same && file.mark.modified <= written.modified && file.mark.offset < position.offset {
-                (file.mark.offset, file.mark.tail_hash) = (position.offset, position.tail_hash);
-                (file.size, file.is_inside_line) = (file.size.max(position.offset), false);
+                file.mark.offset = position.offset;
+                file.mark.tail_hash = position.tail_hash;
+                file.size = file.size.max(position.offset);
+                file.is_inside_line = false;
             }
         }
     }

@@ -135,7 +135,8 @@ impl Commits {
         if let Some(ledger) = &mut self.ledger {
             ledger.begin(record, is_whole);
         }
-        (self.is_running, self.forced) = (true, None);
+        self.is_running = true;
+        self.forced = None;
         None
     }
 

@@ -32,7 +32,8 @@ impl Ties {
         while free < self.end {
             let Some(index) = self.used.iter().rposition(|range| range.contains(&free)) else { break };
             let Some(range) = self.used.remove(index) else { break };
-            (start, free) = (start.min(range.start), range.end);
+            start = start.min(range.start);
+            free = range.end;
         }
         if self.used.len() >= REMEMBERED {
             self.used.pop_front();

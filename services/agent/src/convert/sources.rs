@@ -23,11 +23,14 @@ struct Source {
 
 pub(super) fn translate(graph: &Graph<'_>) -> Map {
     let notes = graph.notes;
-    let (mut jobs, mut destinations, mut translated) = (Vec::new(), Vec::new(), BTreeSet::new());
+    let mut jobs = Vec::new();
+    let mut destinations = Vec::new();
+    let mut translated = BTreeSet::new();
     for component in graph.components {
         let Some(sources) = sources(graph, component) else { continue };
         translated.insert(component.id());
-        let (routes, first) = (graph.routes(component), jobs.len());
+        let routes = graph.routes(component);
+        let first = jobs.len();
         for route in &routes {
             destinations.push((component, route.writers.clone()));
             for source in &sources {

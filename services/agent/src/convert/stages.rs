@@ -108,8 +108,9 @@ pub(super) fn rules(component: &Block, notes: &Notes) -> Vec<(usize, Map)> {
 pub(super) fn rule_as_stage(rule: &Map) -> Option<Json> {
     let text = |key: &str, default: &'static str| rule.get(key).and_then(Json::as_str).unwrap_or(default);
     let sources = rule.get("source_labels").and_then(Json::as_array).map_or(&[][..], Vec::as_slice);
-    let (action, regex, replacement) =
-        (text("action", "replace"), text("regex", "(.*)"), text("replacement", "$1"));
+    let action = text("action", "replace");
+    let regex = text("regex", "(.*)");
+    let replacement = text("replacement", "$1");
     let names: Vec<&str> = regex.split('|').collect();
     let is_list = names.iter().all(|name| name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_'));
     let target = text("target_label", "");

@@ -104,7 +104,8 @@ impl<'t> Parser<'t> {
 
     fn expression(&mut self, depth: usize) -> Result<Expr, SyntaxError> {
         let first = self.operand(depth + 1)?;
-        let (mut terms, mut is_sum) = (Vec::new(), true);
+        let mut terms = Vec::new();
+        let mut is_sum = true;
         while let Some(operator) = OPERATORS.into_iter().find(|operator| self.eat(operator)) {
             is_sum &= operator == "+";
             terms.push(self.operand(depth + 1)?);

@@ -97,7 +97,8 @@ pub(crate) fn lines(text: &[u8]) -> impl Iterator<Item = (usize, &[u8])> {
     let mut start = 0;
     let last = (!text.is_empty() && !text.ends_with(b"\n")).then_some(text.len());
     memchr::memchr_iter(b'\n', text).chain(last).filter_map(move |end| {
-        let (offset, line) = (start, &text[start..end]);
+        let offset = start;
+        let line = &text[start..end];
         start = end + 1;
         let zeros = line.iter().take_while(|byte| **byte == 0).count();
         let line = &line[zeros..];

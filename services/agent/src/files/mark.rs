@@ -26,7 +26,8 @@ pub(super) fn tail_hash(before: &[u8]) -> u64 {
 
 /// Marks an offset in a file with this head.
 pub(super) fn mark_at(content: &mut Content, stat: Stat, head: &[u8], offset: u64) -> io::Result<Mark> {
-    let (inode, modified) = (stat.identity.inode, stat.modified);
+    let inode = stat.identity.inode;
+    let modified = stat.modified;
     let mut mark = Mark { inode, modified, offset, tail_hash: tail_at(content, offset)?, ..Mark::default() };
     set_head(&mut mark, head);
     Ok(mark)

@@ -119,7 +119,8 @@ impl<'a> Listings<'a> {
 
 /// `a{b,c}d` becomes `abd` and `acd`. `None` if the text has no braces.
 fn expand_first_braces(text: &str) -> Result<Option<Vec<String>>, &'static str> {
-    let (mut depth, mut cuts) = (0, Vec::new());
+    let mut depth = 0;
+    let mut cuts = Vec::new();
     let mut characters = text.char_indices();
     while let Some((at, character)) = characters.next() {
         match character {
@@ -132,7 +133,8 @@ fn expand_first_braces(text: &str) -> Result<Option<Vec<String>>, &'static str> 
             ',' if depth == 1 => cuts.push(at),
             '}' if depth == 1 => {
                 cuts.push(at);
-                let (before, after) = (&text[..cuts[0]], &text[at + 1..]);
+                let before = &text[..cuts[0]];
+                let after = &text[at + 1..];
                 let choices =
                     cuts.windows(2).map(|cut| format!("{before}{}{after}", &text[cut[0] + 1..cut[1]]));
                 return Ok(Some(choices.collect()));
@@ -162,16 +164,19 @@ fn matches_name(mut pattern: &str, mut name: &str) -> bool {
     let mut last_star = None;
     loop {
         if let Some(rest) = pattern.strip_prefix('*') {
-            (pattern, last_star) = (rest, Some((rest, name)));
+            pattern = rest;
+            last_star = Some((rest, name));
             continue;
         }
         let Some(character) = name.chars().next() else { return pattern.is_empty() };
         if let Some(rest) = match_character(pattern, character) {
-            (pattern, name) = (rest, &name[character.len_utf8()..]);
+            pattern = rest;
+            name = &name[character.len_utf8()..];
             continue;
         }
         let Some((after_star, from)) = last_star else { return false };
-        (pattern, name) = (after_star, &from[from.ceil_char_boundary(1)..]);
+        pattern = after_star;
+        name = &from[from.ceil_char_boundary(1)..];
         last_star = Some((pattern, name));
     }
 }

@@ -326,7 +326,8 @@ impl View {
 
     /// Takes the file that has the content of a closed one: that file itself, or else its copy.
     pub(super) fn take_match(&mut self, file: &FileState) -> Option<Candidate> {
-        let (mark, is_in_live) = (&file.mark, self.in_live.contains(&file.id));
+        let mark = &file.mark;
+        let is_in_live = self.in_live.contains(&file.id);
         if is_in_live
             && self.live.as_ref().is_some_and(|live| live.has_inode_of(mark))
             && !self.shows_truncation(file)

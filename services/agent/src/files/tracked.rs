@@ -81,7 +81,8 @@ impl TrackedFile {
     /// Takes note of a new size. Closes the file and returns false if its content was replaced.
     pub(super) fn observe(&mut self, stat: Stat, format: &Format, now: Monotonic) -> io::Result<bool> {
         let Some(content) = &mut self.content else { return Ok(false) };
-        let (size, head) = (content.size(stat)?, mark::read_head(content)?);
+        let size = content.size(stat)?;
+        let head = mark::read_head(content)?;
         if size < self.state.size || !mark::matches(&self.state.mark, &head, content)? {
             self.content = None;
             return Ok(false);
@@ -93,9 +94,11 @@ impl TrackedFile {
             self.state.size = size;
         }
         if stat.size != self.stat.size {
-            (self.changed, self.awaits_newline) = (now, false);
+            self.changed = now;
+            self.awaits_newline = false;
         }
-        (self.stat, self.state.mark.modified) = (stat, stat.modified);
+        self.stat = stat;
+        self.state.mark.modified = stat.modified;
         self.state.is_deleted = stat.is_deleted;
         Ok(true)
     }
@@ -114,14 +117,16 @@ impl TrackedFile {
         is_complete: bool,
         buffer: &'a mut Vec<u8>,
     ) -> io::Result<Outcome<'a>> {
-        let (unread, offset) = (self.unread_bytes(), self.state.mark.offset);
+        let unread = self.unread_bytes();
+        let offset = self.state.mark.offset;
         let Some(content) = self.content.as_mut().filter(|_| unread > 0) else { return Ok(Outcome::Nothing) };
         if self.awaits_newline && !is_complete {
             return Ok(Outcome::Nothing);
         }
         // One read covers the marked bytes and the new ones, so that no truncation comes between them.
         let before = offset.min(TAIL_BYTES as u64) as usize;
-        let (mut read, mut length) = (0, 0);
+        let mut read = 0;
+        let mut length = 0;
         for limit in [BLOCK_BYTES, format.max_line_bytes] {
             let wanted = before + unread.min(limit as u64) as usize;
             let bytes = sized(buffer, wanted);

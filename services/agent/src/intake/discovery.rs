@@ -50,9 +50,11 @@ impl Discovery {
     /// Replaces the earlier targets. The files of a removed target drain with their labels. Those of a target that a
     /// rule now drops stop at once.
     pub(crate) async fn publish(&mut self, discovered: Discovered) -> Result<(), Stopped> {
-        let (job, discovery) = (Arc::clone(&self.job.name), self.name.clone());
+        let job = Arc::clone(&self.job.name);
+        let discovery = self.name.clone();
         let mut files = FileTargets { job, discovery, held: discovered.held, ..FileTargets::default() };
-        let (mut rows, mut seen) = (Vec::new(), BTreeSet::new());
+        let mut rows = Vec::new();
+        let mut seen = BTreeSet::new();
         for labels in discovered.targets {
             let row = match self.resolve(labels.clone()) {
                 Ok(target) if !seen.insert(target.clone()) => continue,

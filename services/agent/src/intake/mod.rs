@@ -56,7 +56,8 @@ impl Job {
 
     /// Starts a task that is dropped when the job stops.
     pub(crate) fn spawn<T>(&self, name: &'static str, task: impl Future<Output = T> + Send + 'static) {
-        let (scope, task) = (self.scope.clone(), Box::pin(task));
+        let scope = self.scope.clone();
+        let task = Box::pin(task);
         self.scope.spawn(name, async move { drop(scope.until_cancelled(task).await) });
     }
 

@@ -38,7 +38,8 @@ impl Receipt {
 
 impl Chunk {
     pub(crate) fn new(stream: &Arc<Stream>, created: Monotonic, receipt: &Receipt, capacity: usize) -> Self {
-        let (stream, receipt) = (Arc::clone(stream), receipt.clone());
+        let stream = Arc::clone(stream);
+        let receipt = receipt.clone();
         Self { stream, created, rows: 0, entries: Vec::with_capacity(capacity), receipt }
     }
 
@@ -86,18 +87,21 @@ impl Chunk {
 
     /// Keeps the rows that fit into `max_bytes`, but at least one, and returns the others.
     pub(super) fn split(&mut self, max_bytes: usize) -> Option<Self> {
-        let (mut end, mut rows) = (0, 0);
+        let mut end = 0;
+        let mut rows = 0;
         while end < self.entries.len() {
             let length = decode_varint(&mut &self.entries[end + 1..]).ok()?;
             let next = end + field_bytes(length as usize);
             if next > max_bytes && rows > 0 {
                 let mut rest = Self::new(&self.stream, self.created, &self.receipt, 0);
-                (rest.entries, rest.rows) = (self.entries.split_off(end), self.rows - rows);
+                rest.entries = self.entries.split_off(end);
+                rest.rows = self.rows - rows;
                 self.rows = rows;
                 self.entries.shrink_to_fit();
                 return Some(rest);
             }
-            (end, rows) = (next, rows + 1);
+            end = next;
+            rows = rows + 1;
         }
         None
     }

@@ -48,7 +48,8 @@ impl Endpoint {
 
     async fn post(&self, headers: HeaderMap, body: Bytes) -> Result<Response<Bytes>, String> {
         let mut request = Request::new(body);
-        (*request.method_mut(), *request.uri_mut()) = (Method::POST, self.url.uri.clone());
+        *request.method_mut() = Method::POST;
+        *request.uri_mut() = self.url.uri.clone();
         *request.headers_mut() = self.headers.clone();
         request.headers_mut().extend(headers);
         if let Some(authorization) = self.authorization().await? {

@@ -143,7 +143,8 @@ impl Sender {
     }
 
     fn receive(&mut self) {
-        let (outbox, settings) = (&self.outbox, &self.outbox.settings);
+        let outbox = &self.outbox;
+        let settings = &self.outbox.settings;
         let arrived = std::mem::take(&mut *outbox.arrived.lock());
         for chunk in arrived {
             let tenant = chunk.stream.tenant().unwrap_or(&settings.tenant_id);
@@ -181,7 +182,8 @@ impl Sender {
         let body_bytes = body.len() as u64;
         let answer = self.transport.push(&tenant, body).await;
 
-        let (host, metrics) = (self.outbox.host.as_str(), &self.metrics);
+        let host = self.outbox.host.as_str();
+        let metrics = &self.metrics;
         let status = answer.as_ref().map_or(-1, |response| i32::from(response.status().as_u16())).to_string();
         metrics
             .request_duration
@@ -225,7 +227,8 @@ impl Sender {
         verdict: Verdict,
         answer: &Result<Response<Bytes>, String>,
     ) {
-        let (host, settings) = (self.outbox.host.as_str(), &self.outbox.settings);
+        let host = self.outbox.host.as_str();
+        let settings = &self.outbox.settings;
         let give_up = |reason, rows: u64| {
             let bytes = batch.bytes as u64 * rows / batch.rows.max(1);
             self.metrics.count_dropped([host, tenant, reason], rows, bytes);
@@ -297,7 +300,8 @@ impl Sender {
         let kind = if matches!(verdict, Verdict::NotGranted(_)) { "not granted".to_owned() } else { status };
         let throttle = self.warnings.entry(kind).or_insert_with(|| Throttle::new(1, WARNING_PERIOD));
         let Some(suppressed) = throttle.admit(self.env.clock.monotonic()) else { return };
-        let (host, error) = (self.outbox.host.as_str(), describe(answer));
+        let host = self.outbox.host.as_str();
+        let error = describe(answer);
         match verdict {
             Verdict::Refused | Verdict::NotGranted(_) | Verdict::Blocked => {
                 warn!(host, tenant, error, suppressed, "the server refused lines; they are dropped");
@@ -337,7 +341,9 @@ impl Sender {
         let throttle =
             self.warnings.entry(limit.to_owned()).or_insert_with(|| Throttle::new(1, WARNING_PERIOD));
         if let Some(suppressed) = throttle.admit(self.env.clock.monotonic()) {
-            let (host, stream, bytes) = (self.outbox.host.as_str(), part.labels.as_str(), batch.bytes);
+            let host = self.outbox.host.as_str();
+            let stream = part.labels.as_str();
+            let bytes = batch.bytes;
             warn!(
                 host,
                 tenant,
@@ -350,7 +356,8 @@ impl Sender {
     }
 
     fn report_parked(&self) {
-        let (mut streams, mut bytes) = (0, 0);
+        let mut streams = 0;
+        let mut bytes = 0;
         for (tenant, queue) in &self.tenants {
             let (parked_streams, parked_bytes) = queue.parked();
             // A tenant that the lines name may be refused while others are not.

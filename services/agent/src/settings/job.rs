@@ -94,7 +94,8 @@ impl JobFields {
 impl JobSettings {
     pub(super) fn read(reader: &mut Reader, node: &Node, path: &str) -> Self {
         let earlier_problems = reader.problems.len();
-        let (mut own, mut of_sources) = (node.clone(), node.clone());
+        let mut own = node.clone();
+        let mut of_sources = node.clone();
         for (key, _) in node.entries().filter(|(key, _)| !sources::KEYS.contains(key)) {
             of_sources.take_below(key);
             if let Some(text) = sources::unsupported(key) {

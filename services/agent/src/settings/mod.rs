@@ -89,7 +89,8 @@ pub(crate) fn load(
 impl Settings {
     /// Adds a job of the command line, which is written like an entry of `scrape_configs`.
     pub(crate) fn add_job(&mut self, flag: &str, text: &str) -> Result<(), Problems> {
-        let (node, mut reader) = (parse_yaml(flag, text)?, Reader::new());
+        let node = parse_yaml(flag, text)?;
+        let mut reader = Reader::new();
         let job = JobSettings::read(&mut reader, &node, "job");
         if self.has_job(&job.own.job_name) {
             let text = format!("the file has a job {:?} too: rename that one", job.own.job_name);

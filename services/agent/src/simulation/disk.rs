@@ -180,7 +180,8 @@ impl SimDisk {
         }
         let (stat, content) = &mut *state.names[Path::new(path)].0.lock();
         change(content);
-        (stat.size, stat.modified) = (content.len() as u64, self.clock.now().nanos());
+        stat.size = content.len() as u64;
+        stat.modified = self.clock.now().nanos();
     }
 }
 

@@ -103,7 +103,8 @@ impl Scene {
     }
 
     async fn start(&mut self) {
-        let (pause, control) = (Pause::default(), Arc::new(Control::default()));
+        let pause = Pause::default();
+        let control = Arc::new(Control::default());
         self.disk.state.lock().watcher = self.has_events.then(|| Arc::clone(&control));
         let shared = Shared {
             env: self.world.env.clone(),

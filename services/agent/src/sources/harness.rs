@@ -41,7 +41,8 @@ pub(super) struct Harness {
 }
 
 fn read<S: Section>(yaml: &str) -> Result<S, String> {
-    let (base, given) = (parse_yaml("base", "{}").unwrap(), parse_yaml("test", yaml).unwrap());
+    let base = parse_yaml("base", "{}").unwrap();
+    let given = parse_yaml("test", yaml).unwrap();
     let (section, unknown) =
         read_over::<S>(&base, &given, &IgnoredKeys::default(), "job").map_err(|e| e.to_string())?;
     assert!(unknown.is_empty(), "{unknown:?}");
@@ -68,7 +69,8 @@ impl Harness {
             board: Board::default(),
             requests,
         };
-        let (collected, collector) = (watch::Sender::default(), Scope::default());
+        let collected = watch::Sender::default();
+        let collector = Scope::default();
         collector.spawn("collector", collect(receiver, collected.clone()));
         Self { job, collected, collector }
     }

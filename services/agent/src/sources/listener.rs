@@ -81,7 +81,9 @@ impl Bodies {
     /// The body counts until the permit is dropped. Only bytes that have arrived count, so that an announced length
     /// reserves nothing.
     pub(super) async fn read(&self, body: Body) -> Result<(Bytes, OwnedSemaphorePermit), Refusal> {
-        let (mut pieces, mut bytes, mut held) = (body.into_data_stream(), Vec::new(), self.reserve(0)?);
+        let mut pieces = body.into_data_stream();
+        let mut bytes = Vec::new();
+        let mut held = self.reserve(0)?;
         while let Some(piece) = pieces.next().await {
             let piece = piece.map_err(|error| Refusal::Invalid(error.to_string()))?;
             if bytes.len() + piece.len() > MAX_BODY_BYTES {
@@ -106,7 +108,8 @@ pub(super) async fn serve(
     kind: TargetKind,
     job: &Job,
 ) -> Result<(), String> {
-    let (requests, name) = (job.registry.counter(REQUESTS), Arc::clone(&job.name));
+    let requests = job.registry.counter(REQUESTS);
+    let name = Arc::clone(&job.name);
     let count = move |response: Response| {
         requests.with([&name, response.status().as_str()]).inc();
         std::future::ready(response)

@@ -19,8 +19,11 @@ pub(super) fn start(mut labels: LabelMap, job: &Job) -> Result<(), String> {
     let target = job.target(TargetKind::Stdin, "stdin");
     target.update(|state| state.labels = labels.clone());
     report(&target, None);
-    let ((queue, drain), stream, runtime) = (queue(), Stream::new(labels), Handle::current());
-    let (cut_lines, scope) = (errors(job, "stdin", "line_too_long"), job.scope.clone());
+    let (queue, drain) = queue();
+    let stream = Stream::new(labels);
+    let runtime = Handle::current();
+    let cut_lines = errors(job, "stdin", "line_too_long");
+    let scope = job.scope.clone();
     let read = move || {
         let outcome = read_lines(io::stdin().lock(), |line, is_cut| {
             cut_lines.add(is_cut.into());
@@ -34,7 +37,8 @@ pub(super) fn start(mut labels: LabelMap, job: &Job) -> Result<(), String> {
     // A read cannot be cancelled. On a thread of the runtime, it would keep the process from ending.
     let thread = std::thread::Builder::new().name("stdin".to_owned()).spawn(read);
     thread.map_err(|error| format!("cannot start a thread for the standard input: {error}"))?;
-    let (scope, feed) = (job.scope.clone(), job.feed("stdin"));
+    let scope = job.scope.clone();
+    let feed = job.feed("stdin");
     job.scope.spawn("stdin", async move {
         let _target = target;
         if scope.until_cancelled(drain.store_in(&feed)).await == Some(Ok(())) && feed.forget().await.is_ok() {
@@ -69,7 +73,8 @@ mod tests {
 
     #[test]
     fn a_long_line_is_cut_and_the_last_needs_no_newline() {
-        let (full, long) = ("f".repeat(MAX_LINE_BYTES), "l".repeat(3 * MAX_LINE_BYTES));
+        let full = "f".repeat(MAX_LINE_BYTES);
+        let long = "l".repeat(3 * MAX_LINE_BYTES);
         let input = format!("one\r\n\n{full}\r\n{long}\nlast");
         let mut lines = Vec::new();
         read_lines(input.as_bytes(), |line, is_cut| {

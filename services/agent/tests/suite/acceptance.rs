@@ -10,7 +10,8 @@ use crate::surroundings::{Container, Recorder, agent, cri, start_docker, start_k
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_docker_host() {
-    let (temporary, recorder) = (tempfile::tempdir().unwrap(), Recorder::start().await);
+    let temporary = tempfile::tempdir().unwrap();
+    let recorder = Recorder::start().await;
     let folder = temporary.path();
     let stack =
         json!({"app.kubernetes.io/part-of": "orchard", "app.kubernetes.io/name": "shop", "stage": "dev"});
@@ -75,7 +76,8 @@ async fn a_docker_host() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_kubernetes_node() {
-    let (temporary, recorder) = (tempfile::tempdir().unwrap(), Recorder::start().await);
+    let temporary = tempfile::tempdir().unwrap();
+    let recorder = Recorder::start().await;
     let folder = temporary.path();
     let labels = json!({"app.kubernetes.io/name": "shop", "app.kubernetes.io/component": "api"});
     let pod =

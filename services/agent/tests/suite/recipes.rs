@@ -12,7 +12,8 @@ use crate::surroundings::{Container, Recorder, agent, cri, start_docker, start_k
 
 #[tokio::test(flavor = "multi_thread")]
 async fn containers_are_named_after_their_service() {
-    let (folder, recorder) = (tempfile::tempdir().unwrap(), Recorder::start().await);
+    let folder = tempfile::tempdir().unwrap();
+    let recorder = Recorder::start().await;
     let compose = json!({"com.docker.compose.project": "shop", "com.docker.compose.service": "web"});
     let trace = &[(2, "java.lang.IllegalStateException: no stock"), (2, "\tat shop.Cart.add(Cart.java:7)")];
     let host = start_docker(vec![
@@ -32,7 +33,8 @@ async fn containers_are_named_after_their_service() {
 
 /// The rows of pods with all kinds of owners. `--kubernetes` itself would read the folder of the real kubelet.
 async fn rows_of_pods(recipe: &str) -> String {
-    let (temporary, recorder) = (tempfile::tempdir().unwrap(), Recorder::start().await);
+    let temporary = tempfile::tempdir().unwrap();
+    let recorder = Recorder::start().await;
     let folder = temporary.path();
     let owned_by = |kind, name| json!({"ownerReferences": [{"apiVersion": "v1", "kind": kind, "name": name, "uid": "0", "controller": true}]});
     let mut pods = Vec::new();
@@ -45,8 +47,9 @@ async fn rows_of_pods(recipe: &str) -> String {
         ("prune-29543210-c", owned_by("Job", "prune-29543210")),
         ("db-0", owned_by("StatefulSet", "db")),
     ] {
-        (metadata["namespace"], metadata["name"], metadata["uid"]) =
-            ("shop".into(), name.into(), name.into());
+        metadata["namespace"] = "shop".into();
+        metadata["name"] = name.into();
+        metadata["uid"] = name.into();
         write(folder, &format!("pods/shop_{name}_{name}/main/0.log"), &cri(&["ready"]));
         pods.push(metadata);
     }
@@ -94,7 +97,8 @@ fn all_recipes_load_together() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_agent_ends_after_it_has_sent_the_standard_input() {
-    let (folder, recorder) = (tempfile::tempdir().unwrap(), Recorder::start().await);
+    let folder = tempfile::tempdir().unwrap();
+    let recorder = Recorder::start().await;
     let mut command = agent(folder.path());
     command.args(["--stdin", "--url", &format!("http://{}", recorder.address)]);
     let mut child = command.stdin(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();

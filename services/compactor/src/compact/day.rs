@@ -105,14 +105,17 @@ impl DayStep<'_> {
     async fn expire(&self, sets: &CatalogSets) -> Result<bool, CompactError> {
         let Self { context, tenant, partition, policy, .. } = *self;
         let Some(retention) = &policy.retention else { return Ok(false) };
-        let (mut all, mut partly) = (Vec::new(), None::<SegmentEntry>);
+        let mut all = Vec::new();
+        let mut partly = None::<SegmentEntry>;
         for entry in sets.live().filter(|entry| !self.broken.contains(&entry.id)) {
             let found = match expired(entry, retention, policy.now) {
                 Some(found) => found,
                 None => {
                     let opened = context.segments.open(tenant, entry).await;
                     let segment = opened.map_err(|error| CompactError::Segment(entry.id, error))?;
-                    let (id, retention, now) = (entry.id, Arc::clone(retention), policy.now);
+                    let id = entry.id;
+                    let retention = Arc::clone(retention);
+                    let now = policy.now;
                     let found = context.lane.compute(&context.env, Vec::new(), 0, move |_| {
                         expired_streams(&segment, &retention, now)
                             .map_err(|error| MergeError::Read(id, error.into()))

@@ -20,7 +20,8 @@ pub(crate) async fn may_have_deleted_rows(
     let segment = context.segments.open(tenant, entry).await;
     let segment = segment.map_err(|error| CompactError::Segment(entry.id, error))?;
     let open = policy.open_deletes(std::slice::from_ref(entry));
-    let (id, hidden) = (entry.id, policy.hidden.only(&open));
+    let id = entry.id;
+    let hidden = policy.hidden.only(&open);
     let search = move |stop: &StopFlag| {
         has_matching_stream(&segment, &hidden, stop).map_err(|error| MergeError::Read(id, error.into()))
     };
@@ -29,7 +30,8 @@ pub(crate) async fn may_have_deleted_rows(
 
 fn has_matching_stream(segment: &Segment, hidden: &HiddenRows, stop: &StopFlag) -> Result<bool, Corrupt> {
     let index = segment.index();
-    let (mut walk, mut spans) = (index.walk(), Vec::new());
+    let mut walk = index.walk();
+    let mut spans = Vec::new();
     for stream in 0..index.streams() {
         walk.spans(stream, &mut spans)?;
         let first = spans.iter().map(|span| span.first_time).min();

@@ -30,8 +30,10 @@ pub(crate) fn expired_streams(
     retention: &Retention,
     now: Timestamp,
 ) -> Result<ExpiredPart, Corrupt> {
-    let (index, last) = (segment.index(), segment.totals().last_time);
-    let (mut has_expired, mut has_others) = (false, false);
+    let index = segment.index();
+    let last = segment.totals().last_time;
+    let mut has_expired = false;
+    let mut has_others = false;
     for stream in 0..index.streams() {
         let expiry = retention.expiry(&index.labels(stream)?, now);
         let is_expired = expiry.is_some_and(|expiry| last < expiry);

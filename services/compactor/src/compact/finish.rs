@@ -114,7 +114,8 @@ impl Finisher {
         examined: Timestamp,
         now: Timestamp,
     ) -> Result<Progress, CompactError> {
-        let (deletes, id) = (&context.deletes, request.id);
+        let deletes = &context.deletes;
+        let id = request.id;
         let stored = deletes.reached(tenant, id, DeleteStep::Stored).await?.unwrap_or(now);
         // Also after step 1: an ingester that had left the ring may be back with its old disk.
         if let Err(reason) = self.disks.confirm(context, stored.plus(PROPAGATION_TIME), now).await {
@@ -242,7 +243,8 @@ async fn write_report(
 
 /// Numbers of rewritten segments and of removed rows. A rewrite that was repeated after a crash counts once.
 fn totals(removed: &[RemovedRows]) -> (u64, u64) {
-    let (mut segments, mut rows) = (BTreeSet::new(), 0);
+    let mut segments = BTreeSet::new();
+    let mut rows = 0;
     for rewrite in removed {
         let known = segments.len();
         segments.extend(&rewrite.replaced);

@@ -153,7 +153,8 @@ impl CompactJob {
             let Some(mut work) = round.waiting.pop_front() else { break };
             let slots = all_slots.div_ceil(tenants).min(all_slots - round.used_slots);
             round.used_slots += slots;
-            let (context, examined) = (Arc::clone(&self.context), Arc::clone(&self.examined));
+            let context = Arc::clone(&self.context);
+            let examined = Arc::clone(&self.examined);
             let started = round.clock.now(&*context.env.clock).min(context.env.clock.now());
             round.running.push(Box::pin(async move {
                 let result = work.step(&context, &examined, slots, started).await;

@@ -79,7 +79,8 @@ impl Lane {
         work: impl FnOnce(&StopFlag) -> Result<T, MergeError> + Send + 'static,
     ) -> Result<T, CompactError> {
         let stop = StopOnDrop::default();
-        let (flag, alive) = (stop.flag(), Arc::new(()));
+        let flag = stop.flag();
+        let alive = Arc::new(());
         let thread = Arc::downgrade(&alive);
         let running = env.compute(move || {
             let _alive = alive;
@@ -209,14 +210,16 @@ mod tests {
     #[test]
     fn work_that_ignores_its_stop_holds_up_only_its_tenant() {
         run(1, async |world: World| {
-            let (begun, limit) = (world.env.clock.monotonic(), Lane::Slow.time_for(0));
+            let begun = world.env.clock.monotonic();
+            let limit = Lane::Slow.time_for(0);
             let endless = std::future::pending::<()>();
             assert_eq!(Lane::Slow.wait_or_stop(limit, StopOnDrop::default(), endless).await, None);
             let now = world.env.clock.monotonic();
             assert!(now.since(begun) < 2 * limit);
 
             let tenants: [TenantId; 2] = ["a", "b"].map(|name| name.parse().unwrap());
-            let (slow, thread) = (SlowTenants::default(), Arc::new(()));
+            let slow = SlowTenants::default();
+            let thread = Arc::new(());
             tenants.iter().for_each(|tenant| slow.add(tenant, now));
             slow.pause(&tenants[0], &Arc::downgrade(&thread));
             assert_eq!(slow.update(now), &tenants[1..]);

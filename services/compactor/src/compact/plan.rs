@@ -139,7 +139,8 @@ fn doubles(sets: &CatalogSets, live: &[&SegmentEntry]) -> Option<Vec<SegmentEntr
 /// Adjacent segments that fit into one merge.
 fn groups<'e>(live: &[&'e SegmentEntry]) -> Vec<Vec<&'e SegmentEntry>> {
     let mut groups: Vec<Vec<&SegmentEntry>> = Vec::new();
-    let (mut stored, mut raw) = (0, 0);
+    let mut stored = 0;
+    let mut raw = 0;
     for entry in live {
         stored += entry.object_bytes;
         raw += entry.raw_bytes;
@@ -149,7 +150,8 @@ fn groups<'e>(live: &[&'e SegmentEntry]) -> Vec<Vec<&'e SegmentEntry>> {
             }
             _ => {
                 groups.push(vec![entry]);
-                (stored, raw) = (entry.object_bytes, entry.raw_bytes);
+                stored = entry.object_bytes;
+                raw = entry.raw_bytes;
             }
         }
     }
@@ -159,7 +161,8 @@ fn groups<'e>(live: &[&'e SegmentEntry]) -> Vec<Vec<&'e SegmentEntry>> {
 fn is_worthwhile(phase: Phase, max_level: u32, group: &[&SegmentEntry], is_full: bool) -> bool {
     let stored = |entry: &&SegmentEntry| entry.object_bytes;
     let total: u64 = group.iter().map(stored).sum();
-    let (smallest, largest) = (group.iter().map(stored).min(), group.iter().map(stored).max());
+    let smallest = group.iter().map(stored).min();
+    let largest = group.iter().map(stored).max();
     let grows = total <= SMALL_BYTES || largest.is_some_and(|largest| total >= MIN_GROWTH * largest);
     match phase {
         Phase::Open => (group.len() >= MIN_OPEN || (is_full && group.len() >= 2)) && grows,

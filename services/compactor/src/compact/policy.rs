@@ -59,7 +59,9 @@ impl RemovalPolicy {
         let compiled = tokio::time::timeout(limit, context.deletes.in_force(tenant, in_force)).await;
         let compiled = compiled.map_err(|_| CompactError::SlowCompilation { limit })?;
         let in_force = compiled.map_err(|_| CompactError::Panic)?;
-        let (mut deletes, mut rows, mut set_aside) = (Vec::new(), Vec::new(), Vec::new());
+        let mut deletes = Vec::new();
+        let mut rows = Vec::new();
+        let mut set_aside = Vec::new();
         for (request, filter) in in_force {
             if !is_due(context, request, now) {
                 continue;
@@ -126,7 +128,8 @@ async fn start(
     }
     let is_started = context.deletes.start(tenant, request.id).await?;
     if is_started {
-        let (id, query) = (request_id(request.id), &request.query);
+        let id = request_id(request.id);
+        let query = &request.query;
         info!(user = %tenant, delete_request_id = id, query, "Started processing delete request");
     }
     Ok(is_started)

@@ -139,7 +139,8 @@ async fn swap(
     last: larch_types::Monotonic,
 ) -> Result<(), CompactError> {
     let input = |entry: &SegmentEntry| Input { id: entry.id, embedded_in: embedding_add(entry) };
-    let (id, inputs) = (context.catalog.new_fact_id(), entries.iter().map(input).collect());
+    let id = context.catalog.new_fact_id();
+    let inputs = entries.iter().map(input).collect();
     Ok(context.catalog.swap(tenant, partition, id, outputs, inputs, last).await?)
 }
 

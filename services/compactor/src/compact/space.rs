@@ -22,7 +22,8 @@ pub(crate) async fn free_space(
     max_bytes: ByteSize,
     now: Timestamp,
 ) -> Result<(), CompactError> {
-    let (mut days, mut stored) = (BTreeMap::<Day, DaySegments>::new(), 0);
+    let mut days = BTreeMap::<Day, DaySegments>::new();
+    let mut stored = 0;
     for tenant in tenants {
         for partition in context.catalog.partitions(tenant).await? {
             let view = match context.catalog.view(tenant, partition, Duration::ZERO).await {

@@ -236,7 +236,8 @@ impl TenantWork {
             RemainingWork::Nothing { until } => {
                 pass.days_with_removals.remove(&partition);
                 let Some(day) = self.days.remove(&partition) else { return };
-                let (key, mut compacted) = ((self.tenant.clone(), partition), examined.compacted.lock());
+                let key = (self.tenant.clone(), partition);
+                let mut compacted = examined.compacted.lock();
                 // Every round must fail on a broken segment, or a delete request would count as finished.
                 if day.broken.is_empty() && (compacted.len() < MAX_EXAMINED || compacted.contains_key(&key)) {
                     compacted.insert(key, CompactedDay { digest: day.digest, until });

@@ -55,7 +55,8 @@ fn labels(stream: usize) -> String {
 
 /// Decodes all pages of a segment.
 fn decode(bytes: &Bytes) -> Vec<TestRow> {
-    let (mut rows, mut decoder) = (Vec::new(), Decoder::new());
+    let mut rows = Vec::new();
+    let mut decoder = Decoder::new();
     let segment = Segment::open(bytes, bytes.len() as u64).unwrap();
     for number in 0..segment.totals().chunks {
         let chunk = segment.chunk_of(bytes, number, Columns::ALL).unwrap();
@@ -75,7 +76,8 @@ fn tenant() -> TenantId {
 }
 
 fn compactor(world: &World, keeps_all: bool, members: &Members) -> Compactor {
-    let (env, registry) = (world.another_machine().0, Registry::default());
+    let env = world.another_machine().0;
+    let registry = Registry::default();
     let backing = Backing::other(Arc::new(world.store.clone()));
     let store = Store::new(backing, StoreOptions::default(), env.clone(), &registry);
     let catalog = Catalog::new(store.clone(), env.clone(), &registry);
@@ -154,7 +156,8 @@ impl Compactor {
             builder.push(stream, &row, None).unwrap();
         }
         let env = &self.context.env;
-        let (id, uploader) = (env.new_segment_id(), env.new_node_id());
+        let id = env.new_segment_id();
+        let uploader = env.new_node_id();
         let writer = SegmentWriter::new(Provenance::fresh(id, uploader), Effort::Fresh);
         let bytes: Bytes =
             builder.write(writer.in_version(self.context.write_version.get())).unwrap().bytes.into();
@@ -164,8 +167,11 @@ impl Compactor {
     }
 
     async fn upload(&self, tenant: &TenantId, entry: SegmentEntry, bytes: Bytes) -> Result<(), CompactError> {
-        let (env, catalog) = (&self.context.env, &self.context.catalog);
-        let (id, partition, last) = (entry.id, entry.partition, self.in_an_hour());
+        let env = &self.context.env;
+        let catalog = &self.context.catalog;
+        let id = entry.id;
+        let partition = entry.partition;
+        let last = self.in_an_hour();
         // Half of the segments are embedded in the catalog.
         let embedded_bytes = if env.random.below(2) == 0 {
             self.context.store.put(&Key::segment(tenant, partition, id), bytes).await?;
@@ -271,7 +277,8 @@ impl History {
     }
 
     fn change_store(&mut self) {
-        let (store, often) = (&self.world.store, [0, 100, 500][self.below(3) as usize]);
+        let store = &self.world.store;
+        let often = [0, 100, 500][self.below(3) as usize];
         match self.below(5) {
             0 => store.refuse(often),
             1 => store.lose_answers(often),

@@ -63,7 +63,8 @@ impl OldSegments {
 
     pub(super) fn count(&self, tenant: &TenantId, partition: Partition, sets: &CatalogSets) {
         let found = i64::try_from(sets.live().filter(|entry| is_old(entry)).count()).unwrap_or(i64::MAX);
-        let (key, mut days) = ((partition, tenant.clone()), self.days.lock());
+        let key = (partition, tenant.clone());
+        let mut days = self.days.lock();
         self.total.add(-days.remove(&key).unwrap_or(0));
         if found > 0 && days.len() < MAX_DAYS {
             days.insert(key, found);

@@ -53,7 +53,8 @@ async fn ask(host: &Host, tenant: &TenantId, id: DeleteRequestId, member: &Membe
     let context = context(host, tenant);
     let deletes_known = vec![id];
     if member.kind == ServiceKind::Planner {
-        let (announced, max_view_age) = (Vec::new(), larch_store::MAX_VIEW_AGE);
+        let announced = Vec::new();
+        let max_view_age = larch_store::MAX_VIEW_AGE;
         let scope = PlanScope { selection: nothing, announced, max_view_age, deletes_known };
         let planner = host.transport.planner(&member.address);
         return planner.estimate(context, PlanEstimateRequest { scope, needles: Vec::new() }).await.map(drop);

@@ -155,7 +155,8 @@ impl DeleteApi {
         check_counts(&known, new, limits.limits(tenant).deletion_mode)?;
         let in_force = deletes.in_force(tenant, &known).await.map_err(Refusal::from)?;
         let used: u64 = in_force.iter().map(|(_, filter)| filter.bytes()).sum();
-        let (query, room) = (new.query.clone(), MAX_COMPILED_BYTES.saturating_sub(used));
+        let query = new.query.clone();
+        let room = MAX_COMPILED_BYTES.saturating_sub(used);
         let filter = deletes
             .threads()
             .run(tenant, move |_| RowFilter::new(&query, room))
@@ -183,7 +184,8 @@ impl DeleteApi {
     ) -> Result<Vec<ListedRequest>, Failure> {
         let _turn = turn(&self.turns.list, tenant).await?;
         let known = self.host.deletes.of(tenant, Duration::ZERO).await?;
-        let (mut listed, mut progress) = (Vec::new(), Progress::new(&self.host.catalog, tenant));
+        let mut listed = Vec::new();
+        let mut progress = Progress::new(&self.host.catalog, tenant);
         for (request, filter) in self.host.deletes.in_force(tenant, &known).await.map_err(Refusal::from)? {
             if range.is_none_or(|(start, end)| request.start <= end && request.end > start) {
                 listed.push(self.show(tenant, request, &filter, &mut progress).await?);
@@ -200,7 +202,8 @@ impl DeleteApi {
         filter: &RowFilter,
         progress: &mut Progress<'_>,
     ) -> Result<ListedRequest, ObjectError> {
-        let (mut status, mut report) = ("received".to_owned(), None);
+        let mut status = "received".to_owned();
+        let mut report = None;
         if request.state == DeleteState::Finished {
             report = self.host.deletes.report(tenant, request.id).await?;
             status = "processed".to_owned();

@@ -119,8 +119,9 @@ mod tests {
             (10_000, Cancelled, 30, 9, FilterAndDelete, Ok(())),
             (64, Cancelled, 0, 1 << 16, FilterOnly, Err(Refusal::Recent)),
         ] {
-            let (id, query, created) =
-                (DeleteRequestId::from_u128(1), "x".repeat(length), now.minus(Span::from_days(days)));
+            let id = DeleteRequestId::from_u128(1);
+            let query = "x".repeat(length);
+            let created = now.minus(Span::from_days(days));
             let known = vec![DeleteRequest { id, query, start: now, end: now, created, state }; count];
             assert_eq!(check_counts(&known, &new, mode), want, "{count} {state:?} {days}");
         }

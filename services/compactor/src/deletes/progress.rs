@@ -21,7 +21,8 @@ impl<'a> Progress<'a> {
         if self.partitions.is_none() {
             self.partitions = Some(self.catalog.partitions(self.tenant).await?);
         }
-        let (mut all, mut done) = (0, 0);
+        let mut all = 0;
+        let mut done = 0;
         for partition in self.partitions.as_deref().unwrap_or_default() {
             if let Partition::Day(day) = partition
                 && (day.next().start() <= request.start || day.start() >= request.end)

@@ -45,7 +45,8 @@ pub(crate) async fn read_store_clock(
     let after = env.clock.now();
     store.delete(&key).await?;
     let store_time = modified?;
-    let (early, late) = (before.since(store_time).nanos().max(0), store_time.since(after).nanos().max(0));
+    let early = before.since(store_time).nanos().max(0);
+    let late = store_time.since(after).nanos().max(0);
     let difference = Duration::from_nanos(early.max(late).unsigned_abs());
     if difference > MAX_DIFFERENCE {
         return Err(SweepError::Clock { difference, most: MAX_DIFFERENCE });

@@ -51,7 +51,8 @@ pub(crate) async fn sweep_partition(
         orphans = BTreeSet::new();
     }
     let mut removals = Removals::new(&context.store, tenant, partition, sets, listing, now);
-    let (mut keys, mut deleted) = (Vec::new(), DeletedObjects::default());
+    let mut keys = Vec::new();
+    let mut deleted = DeletedObjects::default();
     for id in listing.segments.keys() {
         if keys.len() >= MAX_DELETED {
             break;

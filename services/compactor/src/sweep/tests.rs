@@ -78,8 +78,10 @@ impl Process {
     /// Uploads a segment and adds it to the catalog.
     async fn announce(&self, (entry, bytes): (SegmentEntry, Bytes)) {
         self.put(&entry, bytes).await.unwrap();
-        let (partition, id) = (entry.partition, self.context.catalog.new_fact_id());
-        let (new, last) = (vec![plain(entry)], self.in_an_hour());
+        let partition = entry.partition;
+        let id = self.context.catalog.new_fact_id();
+        let new = vec![plain(entry)];
+        let last = self.in_an_hour();
         self.context.catalog.add(&tenant(), partition, id, new, last).await.unwrap();
     }
 
@@ -120,7 +122,8 @@ fn made(id: SegmentId, timestamp: Timestamp, line: &str, inputs: &[u128]) -> (Se
     let row = Row { timestamp, line: line.as_bytes(), metadata: &[], level: None };
     builder.push(stream, &row, None).unwrap();
     let inputs = inputs.iter().map(|id| SegmentId::from_u128(*id)).collect();
-    let (siblings, applied_deletes) = (Vec::new(), Vec::new());
+    let siblings = Vec::new();
+    let applied_deletes = Vec::new();
     let provenance = Provenance { id, uploader: NodeId::from_u128(1), inputs, siblings, applied_deletes };
     let bytes: Bytes = builder.finish(provenance, Effort::Fresh).unwrap().bytes.into();
     let opened = Segment::open(&bytes, bytes.len() as u64).unwrap();
@@ -144,7 +147,8 @@ fn deletes_orphans_after_two_days() {
     run(1, async |world: World| {
         let process = Process::new(&world, world.env.clone());
         assert_eq!(process.sweep().await, "unannounced_partitions 0", "a store without tenants");
-        let ((named, bytes), (orphan, other)) = (numbered(1), numbered(2));
+        let (named, bytes) = numbered(1);
+        let (orphan, other) = numbered(2);
         process.put(&named, bytes).await.unwrap();
         process.put(&orphan, other).await.unwrap();
         process.add(vec![plain(named)]).await.unwrap();
@@ -170,8 +174,8 @@ fn deletes_merged_inputs_after_a_day() {
         let embedded = vec![NewSegment { entry: entry(3), embedded_bytes: Some(all[3].1.clone()) }];
         added.extend(process.add(embedded).await.unwrap());
         let swap = async |outputs: Vec<SegmentEntry>, inputs: &[&SegmentEntry]| {
-            let (id, inputs) =
-                (process.context.catalog.new_fact_id(), inputs.iter().map(|one| input(one)).collect());
+            let id = process.context.catalog.new_fact_id();
+            let inputs = inputs.iter().map(|one| input(one)).collect();
             process
                 .context
                 .catalog
@@ -265,7 +269,8 @@ fn keeps_segments_of_days_without_facts() {
         }
         let left = list_tenant(&fresh.context.store, &tenant()).await.unwrap();
         assert_eq!(left.partitions.values().map(|found| found.segments.len()).sum::<usize>(), 5);
-        let (store, catalog) = (&fresh.context.store, &fresh.context.catalog);
+        let store = &fresh.context.store;
+        let catalog = &fresh.context.catalog;
         rebuild_tenant(store, catalog, &world.env, &tenant(), true, &mut |_| {}).await.unwrap();
         let swept = fresh.sweep().await;
         assert!(
@@ -279,7 +284,9 @@ fn keeps_segments_of_days_without_facts() {
 /// Many orphans in one day are deleted only if they are provably duplicates.
 #[test]
 fn many_orphans_need_proof() {
-    let (none, named, gone): (&[u128], &[u128], &[u128]) = (&[], &[1000], &[1000, 7777]);
+    let none: &[u128] = &[];
+    let named: &[u128] = &[1000];
+    let gone: &[u128] = &[1000, 7777];
     for (names, orphans, line, inputs, goes) in [
         (1, 16, "other", none, true),
         (1, 17, "other", none, false),

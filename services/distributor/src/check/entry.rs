@@ -56,7 +56,8 @@ pub(super) fn check_entry<'s>(
     let Some(timestamp) = time.timestamp().filter(|_| time <= times.newest) else {
         return Err(Problem::TooNew { stream, time });
     };
-    let (length, limit) = (entry.line.len(), limits.max_line_size);
+    let length = entry.line.len();
+    let limit = limits.max_line_size;
     if limit.as_u64() > 0 && length as u64 > limit.as_u64() {
         return Err(Problem::LineTooLong { stream, length, limit });
     }
@@ -75,11 +76,13 @@ fn check_metadata<'s>(
     if !limits.allow_structured_metadata {
         return Err(Problem::MetadataDisallowed { stream });
     }
-    let (size, limit) = (entry.metadata_bytes(), limits.max_structured_metadata_size);
+    let size = entry.metadata_bytes();
+    let limit = limits.max_structured_metadata_size;
     if limit.as_u64() > 0 && size > limit.as_u64() {
         return Err(Problem::MetadataTooLarge { stream, size, limit });
     }
-    let (count, limit) = (entry.metadata.len(), limits.max_structured_metadata_entries_count);
+    let count = entry.metadata.len();
+    let limit = limits.max_structured_metadata_entries_count;
     if limit > 0 && count > limit as usize {
         return Err(Problem::MetadataTooMany { stream, count, limit });
     }

@@ -177,7 +177,8 @@ impl Problems {
     }
 
     pub(crate) fn add_records(&mut self, problem: &Problem<'_>, records: impl IntoIterator<Item = u32>) {
-        let (status, message) = (problem.status(), self.add_message(problem).map(|place| place as u32));
+        let status = problem.status();
+        let message = self.add_message(problem).map(|place| place as u32);
         self.status = self.status.max(Some(status));
         self.exceeds_grant |= matches!(problem, Problem::NotGranted { .. });
         self.refused.extend(records.into_iter().map(|record| RefusedRow { record, status, message }));

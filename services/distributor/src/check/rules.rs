@@ -25,7 +25,8 @@ impl CheckedPush {
     ) -> Result<Vec<PushedEntry>, PushError> {
         let (arrived, changed_by) = arrived_labels(labels);
         let Some(stream) = rules.run.stream(&arrived, changed_by) else { return Ok(entries) };
-        let (mut dropped, mut kept) = (BTreeMap::<usize, Volume>::new(), 0);
+        let mut dropped = BTreeMap::<usize, Volume>::new();
+        let mut kept = 0;
         for place in 0..entries.len() {
             let outcome = rules.apply(&stream, &mut entries[place]);
             let row = slice::from_ref(&entries[place]);

@@ -102,7 +102,8 @@ impl CheckedPush {
         accepted: &mut AcceptedVolume,
     ) -> Result<AppendStream, InvalidName> {
         let CheckContext { tenant, compiled, head, .. } = against;
-        let (limits, is_import) = (&compiled.limits, head.is_import());
+        let limits = &compiled.limits;
+        let is_import = head.is_import();
         let times = TimeBounds::new(against, &labels.labels);
         let of_stream = compiled.levels.as_ref().and_then(|levels| levels.of_stream(&labels.labels));
         let mut duplicates = Duplicates::default();
@@ -202,7 +203,8 @@ fn truncate_lines(against: &CheckContext<'_>, entries: &mut [PushedEntry]) {
     let end = limits.max_line_size_truncate_identifier.as_bytes();
     // Skip the identifier if it does not fit.
     let end = if end.len() > max { &[] } else { end };
-    let (mut rows, mut bytes) = (0, 0);
+    let mut rows = 0;
+    let mut bytes = 0;
     for entry in entries.iter_mut().filter(|entry| entry.line.len() > max) {
         rows += 1;
         bytes += (entry.line.len() - max) as u64;
@@ -224,7 +226,8 @@ fn stream_problem<'s>(
     labels: &'s StreamLabels,
     accepted: &'s AcceptedVolume,
 ) -> Option<Problem<'s>> {
-    let (tenant, limits) = (against.tenant, &against.compiled.limits);
+    let tenant = against.tenant;
+    let limits = &against.compiled.limits;
     if against.granted.is_some_and(|granted| !granted.allows(labels)) {
         return Some(Problem::NotGranted { stream: &labels.text });
     }
@@ -289,7 +292,8 @@ fn missing_labels<'s>(
 }
 
 fn blocked(against: &CheckContext<'_>, policy: Option<&str>) -> Option<IngestionBlock> {
-    let (limits, now) = (&against.compiled.limits, against.now);
+    let limits = &against.compiled.limits;
+    let now = against.now;
     // The configured status may be a success, which keeps agents from retrying. An import must not lose rows silently.
     let status = if against.head.is_import() { FORBIDDEN } else { limits.block_ingestion_status_code };
     let tenant = against.tenant.to_string();

@@ -57,7 +57,8 @@ impl Input {
         }
         let Query(pairs) = Query::<Vec<(String, String)>>::try_from_uri(uri)
             .map_err(|error| PushError::Parameter(error.body_text()))?;
-        let (mut options, mut others) = (self.defaults.clone(), Vec::new());
+        let mut options = self.defaults.clone();
+        let mut others = Vec::new();
         for (name, value) in pairs {
             let invalid = |problem: String| PushError::Parameter(format!("{name}: {problem}"));
             match name.as_str() {

@@ -21,7 +21,8 @@ fn rounded(bytes: usize) -> String {
     if bytes < 10 {
         return format!("{bytes} B");
     }
-    let (mut size, mut unit) = (bytes as f64, 0);
+    let mut size = bytes as f64;
+    let mut unit = 0;
     while size >= 1000.0 && unit + 1 < units.len() {
         size /= 1000.0;
         unit += 1;

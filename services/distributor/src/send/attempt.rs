@@ -104,7 +104,8 @@ impl AttemptCall {
         node: NodeId,
         response: Result<ReplicateResponse, CallError>,
     ) -> Option<Verdict> {
-        let (is_primary, needed) = (node == self.attempt.primary, quorum(self.factor));
+        let is_primary = node == self.attempt.primary;
+        let needed = quorum(self.factor);
         let outcomes = match response {
             Ok(ReplicateResponse::Stored(response)) if is_primary => {
                 check_outcomes(response, self.rows.len()).map(Some)
@@ -148,7 +149,8 @@ impl AttemptCall {
 
     /// No client relies on the attempt. Without this, a tenant above its limits would fill the disks of backups.
     async fn discard(&self, ingesters: &Ingesters, tally: &Tally) {
-        let (tenant, attempts) = (self.context.tenant.clone(), AttemptSet::of(self.attempt.id));
+        let tenant = self.context.tenant.clone();
+        let attempts = AttemptSet::of(self.attempt.id);
         let settlement = Settlement { tenant, attempts, segments: Vec::new() };
         let mut calls = Vec::new();
         for backup in self.replicas[1..].iter().filter(|backup| tally.stored.contains(&backup.node)) {

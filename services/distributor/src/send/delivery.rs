@@ -90,7 +90,8 @@ impl<'a> Delivery<'a> {
     /// Prefers ingesters that are known to work. Gossip lags, so the others get a chance before a push fails.
     fn plan_round(&self) -> Option<Round> {
         let host = &self.sender.host;
-        let (view, settings) = (host.members.view(), &host.settings);
+        let view = host.members.view();
+        let settings = &host.settings;
         let factor = settings.common.replication_factor;
         let doubt = |member: &Member| match member.state {
             // The others have joined a single process, probably with a higher replication factor.
@@ -119,12 +120,14 @@ impl<'a> Delivery<'a> {
     async fn run_round(&mut self, round: &Round) {
         let ring = self.sender.rings.ring(&round.view);
         let shares = place(&self.origin.tenant, std::mem::take(&mut self.pending), &ring, &round.sets);
-        let (mut places, mut calls) = (Vec::new(), Vec::new());
+        let mut places = Vec::new();
+        let mut calls = Vec::new();
         for Share { nodes, places: of_share, streams } in shares {
             places.push(of_share);
             calls.push(self.send_share(round, nodes, streams));
         }
-        let (results, is_first_round) = (join_all(calls).await, self.last_error.is_none());
+        let results = join_all(calls).await;
+        let is_first_round = self.last_error.is_none();
         for (places, result) in places.into_iter().zip(results) {
             self.record(places, result, is_first_round);
         }

@@ -76,7 +76,8 @@ impl Ingesters {
         context: TenantContext,
         request: AppendRequest,
     ) -> Result<Vec<StreamOutcome>, CallError> {
-        let (ingester, streams) = (self.host.transport.ingester(&to.address), request.streams.len());
+        let ingester = self.host.transport.ingester(&to.address);
+        let streams = request.streams.len();
         check_outcomes(self.measure(to, ingester.append(context, request)).await?, streams)
     }
 
@@ -159,7 +160,8 @@ impl Ingesters {
         to: &Member,
         call: impl Future<Output = Result<T, CallError>>,
     ) -> Result<T, CallError> {
-        let (ingester, clock) = (to.address.as_str(), &self.host.env.clock);
+        let ingester = to.address.as_str();
+        let clock = &self.host.env.clock;
         self.metrics.appends.with([ingester]).inc();
         let started = clock.monotonic();
         let answer = call.await;

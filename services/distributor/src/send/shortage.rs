@@ -18,9 +18,12 @@ pub(super) type Failures = BTreeMap<NodeId, CallError>;
 
 pub(super) fn explain(host: &Host, failures: &Failures) -> CallError {
     let settings = &host.settings;
-    let (mut zones, mut without_zone, mut unhealthy) = (BTreeSet::new(), 0, Vec::new());
+    let mut zones = BTreeSet::new();
+    let mut without_zone = 0;
+    let mut unhealthy = Vec::new();
     for member in host.members.view().of(ServiceKind::Ingester) {
-        let (name, address) = (&member.process.name, &member.address);
+        let name = &member.process.name;
+        let address = &member.address;
         match (failures.get(&member.node), settings.zone_of(&member.process)) {
             (Some(error), "") => unhealthy.push(format!("{name} ({address}): {error}")),
             (Some(error), zone) => unhealthy.push(format!("{name} (zone {zone}, {address}): {error}")),
@@ -28,7 +31,8 @@ pub(super) fn explain(host: &Host, failures: &Failures) -> CallError {
             (None, zone) => drop(zones.insert(format!("zone {zone}"))),
         }
     }
-    let (needed, found) = (quorum(settings.common.replication_factor), zones.len() + without_zone);
+    let needed = quorum(settings.common.replication_factor);
+    let found = zones.len() + without_zone;
     let mut text = format!("at least {needed} live replicas required");
     if settings.common.ring.zone_awareness_enabled {
         text.push_str(" across different availability zones");

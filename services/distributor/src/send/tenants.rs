@@ -53,7 +53,8 @@ impl Tenants {
             tenant.window_bytes += bytes;
             let needed = tenant.window_bytes.max(tenant.previous_bytes) / WINDOW_BYTES_PER_PRIMARY + 1;
             if needed >= tenant.primaries || now.since(tenant.needed_at) >= SHRINK_AFTER {
-                (tenant.primaries, tenant.needed_at) = (needed, now);
+                tenant.primaries = needed;
+                tenant.needed_at = now;
             }
             tenant.primaries
         })
@@ -98,7 +99,8 @@ mod tests {
     #[test]
     fn a_shard_grows_at_once_and_shrinks_late() {
         sim::run(1, async |world: sim::World| {
-            let (tenants, tenant) = (Tenants::new(world.env.clone()), "t".parse().unwrap());
+            let tenants = Tenants::new(world.env.clone());
+            let tenant = "t".parse().unwrap();
             for (seconds, megabytes_per_second, want) in
                 [(60, 5, 1), (10, 35, 4), (1700, 15, 4), (200, 15, 2)]
             {

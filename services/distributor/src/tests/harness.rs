@@ -66,7 +66,8 @@ pub(super) fn with_distributor<F: Future<Output = ()>>(
 
 fn build(wanted: TestOptions, world: sim::World) -> TestDistributor {
     let metrics = Registry::default();
-    let (local, members) = (LocalTransport::new(), Members::default());
+    let local = LocalTransport::new();
+    let members = Members::default();
     let mut ingesters = Vec::new();
     for number in 0..wanted.ingesters.unwrap_or(1) {
         let node = NodeId::from_u128(100 + number as u128);

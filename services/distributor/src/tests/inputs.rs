@@ -67,7 +67,8 @@ async fn send(
 ) -> Reply {
     let request = request.header("x-scope-orgid", "t").body(body.into()).unwrap();
     let (head, body) = distributor.router.clone().oneshot(request).await.unwrap().into_parts();
-    let (collected, mut headers) = (body.collect().await.unwrap(), head.headers);
+    let collected = body.collect().await.unwrap();
+    let mut headers = head.headers;
     headers.extend(collected.trailers().cloned().unwrap_or_default());
     Reply { status: head.status.as_u16(), headers, body: collected.to_bytes() }
 }

@@ -518,7 +518,8 @@ fn counts_usage() {
         ..Default::default()
     };
     with_distributor(TestOptions { limits, ..TestOptions::default() }, async |distributor| {
-        let (now, before) = (distributor.now().nanos(), distributor.now().nanos() - 1_500_000_000);
+        let now = distributor.now().nanos();
+        let before = distributor.now().nanos() - 1_500_000_000;
         let body = format!(
             r#"{{"streams":[
                 {{"stream":{{"app":"a"}},"values":[["{before}","12345",{{"k":"v"}}],["1","old"]]}},

@@ -17,7 +17,8 @@ pub(crate) async fn read(
 ) -> Result<Estimate, CallError> {
     let calls: Vec<_> = entries.iter().map(|entry| estimate_segment(reader, entry, needles)).collect();
     let mut found = stream::iter(calls).buffered(PARALLEL_SEGMENTS);
-    let (mut all, mut sum) = (Vec::new(), Estimate::default());
+    let mut all = Vec::new();
+    let mut sum = Estimate::default();
     while let Some((streams, part)) = found.try_next().await? {
         all.extend(streams);
         sum.chunks = sum.chunks.saturating_add(part.chunks);

@@ -36,7 +36,9 @@ pub(crate) async fn find<'e>(
     let mut waiting: Vec<&SegmentEntry> = entries.iter().collect();
     // Sorted in reverse, so that `pop` returns the next segment.
     waiting.sort_by_key(|entry| order.first_of(entry));
-    let (mut opened, mut bound, mut batch_size) = (Vec::new(), None, 1);
+    let mut opened = Vec::new();
+    let mut bound = None;
+    let mut batch_size = 1;
     loop {
         let mut next = Vec::new();
         while next.len() < batch_size
@@ -87,7 +89,8 @@ impl Order {
     /// Returns a rank that at least `limit` rows of the segment reach, or `None` if fewer rows are known.
     fn bound(&self, opened: &OpenSegment<'_>, limit: u64) -> Result<Option<i64>, Corrupt> {
         let mut known = KnownRows { limit, rows: 0, heap: BinaryHeap::new() };
-        let (mut walk, mut spans) = (opened.segment.index().walk(), Vec::new());
+        let mut walk = opened.segment.index().walk();
+        let mut spans = Vec::new();
         for stream in opened.streams.iter() {
             walk.spans(stream, &mut spans)?;
             spans.iter().for_each(|span| self.add(span, &mut known));

@@ -56,7 +56,8 @@ impl HiddenStreams<'_> {
         if !may_be_deleted && !self.hidden.may_expire(first) {
             return Ok(());
         }
-        let (hidden, segment) = (Arc::clone(self.hidden), Arc::clone(segment));
+        let hidden = Arc::clone(self.hidden);
+        let segment = Arc::clone(segment);
         let mut kept = streams.clone();
         let asked = self.reader.selection.run_if(true, move |selection, budget| {
             ask_index(&segment, &hidden, selection.range(), &mut kept, budget).map(|open| (kept, open))
@@ -106,7 +107,8 @@ impl HiddenStreams<'_> {
         let SegmentReader { segments, tenant, selection } = self.reader;
         let OpenSegment { entry, segment, .. } = self.source;
         let (start, end) = selection.range();
-        let (mut skipped, mut columns) = (entry.deletes_applied.clone(), Columns::default());
+        let mut skipped = entry.deletes_applied.clone();
+        let mut columns = Columns::default();
         for (id, possible) in filters {
             if possible.contains(number) {
                 columns = Columns::ALL;
@@ -126,7 +128,8 @@ impl HiddenStreams<'_> {
         let read = move |_: &VisibleSelection, budget: &Arc<QueryBudget>| {
             let mut hider = hider.within(budget);
             let chunk = segment.chunk(number, pages.into_iter().zip(fetched.pages).collect());
-            let (mut decoder, mut visible) = (Decoder::new(), Vec::new());
+            let mut decoder = Decoder::new();
+            let mut visible = Vec::new();
             for ((stream, rules), rows) in open.iter().zip(rows) {
                 let first = rows.start as usize;
                 let times = chunk.times()?.get(first..rows.end as usize).ok_or(ReadFailure::Plan)?;
@@ -203,8 +206,11 @@ fn ask_index(
     streams: &mut OrdinalSet,
     budget: &Arc<QueryBudget>,
 ) -> Result<OpenStreams, Corrupt> {
-    let (index, mut hider) = (segment.index(), RowHider::new(Arc::clone(hidden)).within(budget));
-    let (mut walk, mut spans, mut open) = (index.walk(), Vec::new(), OpenStreams::new());
+    let index = segment.index();
+    let mut hider = RowHider::new(Arc::clone(hidden)).within(budget);
+    let mut walk = index.walk();
+    let mut spans = Vec::new();
+    let mut open = OpenStreams::new();
     for stream in streams.iter().collect::<Vec<u32>>().into_iter().take_while(|_| !budget.is_stopped()) {
         let rules =
             hider.stream(StreamId::of_canonical(&walk.canonical(stream)?), || index.labels(stream))?;

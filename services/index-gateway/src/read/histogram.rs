@@ -66,7 +66,8 @@ impl Density {
     fn add(&mut self, segment: &Segment, streams: &OrdinalSet) -> Result<(), Corrupt> {
         let dense = segment.histograms().map_or(Ok(Vec::new()), |all| all.streams_among(streams))?;
         self.sparse_streams += (streams.len() - dense.len()) as u64;
-        let (mut walk, mut spans) = (segment.index().walk(), Vec::new());
+        let mut walk = segment.index().walk();
+        let mut spans = Vec::new();
         for stream in dense {
             walk.spans(stream, &mut spans)?;
             self.dense_rows += spans.iter().map(|span| u64::from(span.rows)).sum::<u64>();

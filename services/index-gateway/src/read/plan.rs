@@ -92,7 +92,8 @@ pub(crate) async fn read(
                 .chunks(SEGMENTS_PER_STEP)
                 .map(|group| plan_group(reader, group, needles, labels))
                 .collect();
-            let (mut found, mut plans) = (stream::iter(steps).buffered(PARALLEL_STEPS), QueryPlan::default());
+            let mut found = stream::iter(steps).buffered(PARALLEL_STEPS);
+            let mut plans = QueryPlan::default();
             while let Some(segments) = found.try_next().await? {
                 plans.add(segments)?;
             }
@@ -139,7 +140,8 @@ async fn plan_segments(
     labels: &Arc<CountedLabels>,
 ) -> Result<QueryPlan, CallError> {
     let is_large = segments.iter().map(|one| one.possible.streams.len()).sum::<usize>() > MAX_CHEAP_STREAMS;
-    let (tenant, labels) = (reader.tenant.clone(), Arc::clone(labels));
+    let tenant = reader.tenant.clone();
+    let labels = Arc::clone(labels);
     let step = reader.selection.run_if(is_large, move |_, budget| {
         let mut plans = QueryPlan::default();
         for segment in &segments {

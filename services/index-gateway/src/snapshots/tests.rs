@@ -32,11 +32,13 @@ fn entry(id: u128) -> SegmentEntry {
 #[test]
 fn failed_snapshots_are_retried_after_a_delay() {
     run(1, async |world: World| {
-        let (env, registry) = (&world.env, Registry::default());
+        let env = &world.env;
+        let registry = Registry::default();
         let backing = Backing::other(Arc::new(world.store.clone()));
         let store = Store::new(backing, StoreOptions::default(), env.clone(), &registry);
         let catalog = Catalog::new(store, env.clone(), &registry);
-        let (queue, metrics) = (SnapshotQueue::default(), Metrics::new(&registry));
+        let queue = SnapshotQueue::default();
+        let metrics = Metrics::new(&registry);
         let tenant: TenantId = "t".parse().unwrap();
         for id in 0..=MAX_UNFOLDED as u128 {
             let new = vec![NewSegment { entry: entry(id), embedded_bytes: None }];

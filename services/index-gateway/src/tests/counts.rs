@@ -56,7 +56,8 @@ async fn plans_have_only_the_asked_labels_unless_rows_are_deleted() {
         };
         let answer = fixture.planner.plan(context(), request).await.unwrap();
         let plan: Vec<PlannedSegment> = answer.body.try_collect().await.unwrap();
-        let (texts, streams) = (&plan[0].streams, plan[0].chunks.iter().flat_map(|chunk| &chunk.streams));
+        let texts = &plan[0].streams;
+        let streams = plan[0].chunks.iter().flat_map(|chunk| &chunk.streams);
         let found: BTreeMap<u128, &str> =
             streams.map(|one| (one.id.as_u128(), texts[one.stream as usize].as_str())).collect();
         assert_eq!(found, ids.map(StreamId::as_u128).into_iter().zip(want).collect::<BTreeMap<_, _>>());
@@ -65,7 +66,9 @@ async fn plans_have_only_the_asked_labels_unless_rows_are_deleted() {
     check("app", Vec::new(), [r#"{app="a"}"#, r#"{app="a"}"#, r#"{app="b"}"#]).await;
     check("pod", Vec::new(), [r#"{pod="1"}"#, r#"{pod="2"}"#, r#"{pod="1"}"#]).await;
     check("absent", Vec::new(), ["{}"; 3]).await;
-    let (id, start, end) = (DeleteRequestId::from_u128(9), Timestamp::EPOCH, Timestamp::from_secs(10));
+    let id = DeleteRequestId::from_u128(9);
+    let start = Timestamp::EPOCH;
+    let end = Timestamp::from_secs(10);
     let new = NewDelete { query: r#"{pod="1"} |= "line""#.to_owned(), start, end, created: end };
     Deletes::new(fixture.store.clone(), Env::system()).create(&tenant(), id, new).await.unwrap();
     check("app", vec![id], all).await;
@@ -76,7 +79,8 @@ async fn plans_have_only_the_asked_labels_unless_rows_are_deleted() {
 async fn large_plans_with_a_costly_selector_finish() {
     let pods: Vec<String> = (0..1100).map(|pod| format!(r#"{{app="a", pod="{pod}"}}"#)).collect();
     let lines: Vec<Line<'_>> = pods.iter().map(|pod| (pod.as_str(), 5, "line")).collect();
-    let (fixture, mut announced) = (Fixture::new(), Vec::new());
+    let fixture = Fixture::new();
+    let mut announced = Vec::new();
     for id in 1..=40 {
         announced.push(fixture.put(id, day(0), &lines).await);
     }

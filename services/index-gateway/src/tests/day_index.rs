@@ -76,7 +76,8 @@ fn line_needle() -> NeedleGroup {
 #[tokio::test]
 async fn a_needle_opens_only_the_segments_that_have_it() {
     let label = |may_be_field| {
-        let (name, value) = ("id".to_owned(), ID.to_owned());
+        let name = "id".to_owned();
+        let value = ID.to_owned();
         NeedleGroup::Labels(vec![LabelNeedle { name, value, may_be_capture: false, may_be_field }])
     };
     for (needle, want) in [(line_needle(), vec![7_u128]), (label(true), vec![7, 9]), (label(false), vec![9])]
@@ -100,7 +101,8 @@ async fn a_stale_index_keeps_new_segments() {
     update(&fixture, &live).await;
     let merged = fixture.put(21, day(0), &[(r#"{app="a"}"#, 10, ID)]).await;
     let inputs = vec![Input { id: live[6].id, embedded_in: None }];
-    let (name, last) = (fixture.catalog.new_fact_id(), in_an_hour(&Env::system()));
+    let name = fixture.catalog.new_fact_id();
+    let last = in_an_hour(&Env::system());
     fixture.catalog.swap(&tenant(), day(0), name, vec![merged.clone()], inputs, last).await.unwrap();
     let (plan, requests) = plan_cold(&backing, &line_needle()).await;
     assert_eq!(ids(&plan), [21]);

@@ -82,11 +82,13 @@ impl BackupLog {
         let mut pushes = Vec::new();
         for record in self.read_file(file, is_wanted).await? {
             let BackupRecord::Copy { tenant, attempt } = record else { continue };
-            let (id, owner) = (attempt.id, Owner { tenant, primary: attempt.primary });
+            let id = attempt.id;
+            let owner = Owner { tenant, primary: attempt.primary };
             pushes.push(async move { writer.adopt(&owner.tenant, attempt).await.map(|()| (owner, id)) });
         }
         let mut pushes = stream::iter(pushes).buffered(PARALLEL_PUSHES);
-        let (mut adopted, mut result) = (AttemptsByOwner::new(), Ok(()));
+        let mut adopted = AttemptsByOwner::new();
+        let mut result = Ok(());
         while let Some(pushed) = pushes.next().await {
             match pushed {
                 Ok((owner, id)) => adopted.entry(owner).or_default().insert(id),

@@ -71,7 +71,8 @@ impl BackupLog {
         env: &Env,
         scope: &Scope,
     ) -> Result<Arc<Self>, StartError> {
-        let (log_dir, log_env) = (Arc::clone(&dir), env.clone());
+        let log_dir = Arc::clone(&dir);
+        let log_env = env.clone();
         let replayed = env.compute(move || replay(log_dir, settings, &metrics, &log_env)).await;
         let ReplayedLog { recovery, index, is_damaged } = replayed.map_err(replay_failed)??;
         let id = recovery.node();
@@ -199,7 +200,8 @@ impl BackupLog {
     /// Updates the index in the order of the log, even if the callers have gone.
     async fn apply_committed(self: Arc<Self>, mut outcomes: Outcomes<Waiter>) {
         while let Some(batch) = outcomes.next().await {
-            let (mut index, now) = (self.index.lock(), self.env.clock.monotonic());
+            let mut index = self.index.lock();
+            let now = self.env.clock.monotonic();
             for (Waiter { record, answer }, result) in batch {
                 drop(answer.send(result.map(|position| index.apply(position, record, now))));
             }

@@ -149,7 +149,8 @@ pub(super) async fn compare(
     cluster: &Cluster,
     answers: &BTreeMap<NodeId, NodeStatus>,
 ) -> Result<(), CallError> {
-    let (own, comparisons) = (cluster.identity.get(), &cluster.comparisons);
+    let own = cluster.identity.get();
+    let comparisons = &cluster.comparisons;
     let compared = comparisons.findings.lock().compared.clone();
     let open = answers.values().filter(|status| !compared.contains(&status.node));
     let responses = join_all(open.map(|status| ask(cluster, &own, status))).await;
@@ -201,7 +202,8 @@ async fn has_lost_stored_progress(cluster: &Cluster, node: NodeId) -> bool {
 
 /// Stores the own progress in the object store while a member cannot see it.
 pub(super) async fn store_progress(cluster: &Cluster, answers: &BTreeMap<NodeId, NodeStatus>) {
-    let (own, progress) = (cluster.identity.get(), cluster.progress());
+    let own = cluster.identity.get();
+    let progress = cluster.progress();
     let stored = cluster.comparisons.findings.lock().stored;
     // The object of an earlier process may show a loss.
     let is_unread = stored.is_none() && cluster.comparisons.resumed == Some(own.node);

@@ -89,9 +89,11 @@ impl Checkpoint {
 }
 
 pub(super) async fn maintain_backups(cluster: Arc<Cluster>) {
-    let (backups, parts) = (&cluster.backups, &cluster.parts);
+    let backups = &cluster.backups;
+    let parts = &cluster.parts;
     let overdue_after = cluster.settings.max_chunk_age.to_std().saturating_add(FLUSH_TIMEOUT * 2);
-    let (mut checkpoint, mut expired) = (Checkpoint::take(&cluster), Position::START);
+    let mut checkpoint = Checkpoint::take(&cluster);
+    let mut expired = Position::START;
     let mut changes = cluster.identity.watch();
     loop {
         let mut result = adopt_from_removed(&cluster).await;

@@ -127,7 +127,8 @@ async fn take_over(cluster: &Cluster, lost: NodeId, own: NodeId) -> Result<(), S
 /// Reports can name further members.
 async fn join_reports(cluster: &Cluster, lost: NodeId) -> Result<Option<NodeReport>, StepError> {
     let mut joined = NodeReport { roster: cluster.identity.get().roster.clone(), ..NodeReport::default() };
-    let (mut checked, mut without_report) = (BTreeSet::new(), BTreeSet::from([lost]));
+    let mut checked = BTreeSet::new();
+    let mut without_report = BTreeSet::from([lost]);
     let next =
         |roster: &Roster, checked: &BTreeSet<NodeId>| roster.members().find(|node| !checked.contains(node));
     while let Some(by) = next(&joined.roster, &checked) {

@@ -76,13 +76,15 @@ impl NodeIdentity {
 
     /// Becomes a new node, which takes over all rows and copies on this disk.
     pub(super) async fn renew(self: &Arc<Self>) -> Result<(), CallError> {
-        let (id, info) = (self.shared.env.new_node_id(), self.info.clone());
+        let id = self.shared.env.new_node_id();
+        let info = self.info.clone();
         self.update(move |file| renew(file, id, &info)).await
     }
 
     /// Like [`NodeIdentity::renew`], for an id whose rows the other ingesters must take over.
     pub(super) async fn abandon(self: &Arc<Self>, node: NodeId) -> Result<(), CallError> {
-        let (id, info) = (self.shared.env.new_node_id(), self.info.clone());
+        let id = self.shared.env.new_node_id();
+        let info = self.info.clone();
         self.update(move |file| {
             if file.node == node {
                 file.roster.advance(node, RosterState::Fenced);

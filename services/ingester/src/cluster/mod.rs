@@ -245,7 +245,8 @@ impl Cluster {
     fn reason_to_wait(&self) -> String {
         let own = self.identity.get();
         let silent: Vec<NodeId> = self.silent.lock().keys().copied().collect();
-        let (mut names, mut has_replicas) = (Vec::new(), false);
+        let mut names = Vec::new();
+        let mut has_replicas = false;
         for (node, entry) in own.roster.entries().filter(|(node, _)| silent.contains(node)) {
             names.push(format!("{} ({node})", entry.info.name));
             has_replicas |= entry.info.replication_factor > 1;
@@ -302,7 +303,8 @@ impl Cluster {
 
     /// Gives the current id and state to gossip.
     fn publish(&self) {
-        let (own, members) = (self.identity.get(), &self.host.members);
+        let own = self.identity.get();
+        let members = &self.host.members;
         let is_removed = own.roster.has_reached(own.node, RosterState::Removed);
         for member in members.own() {
             if member.kind == ServiceKind::Ingester && (is_removed || member.node != own.node) {
@@ -333,7 +335,8 @@ impl Cluster {
 
     /// Members that have not answered for `takeover_after`.
     fn unreachable(&self) -> Vec<NodeId> {
-        let (now, limit) = (self.now(), self.settings.takeover_after.to_std());
+        let now = self.now();
+        let limit = self.settings.takeover_after.to_std();
         self.silent
             .lock()
             .iter()

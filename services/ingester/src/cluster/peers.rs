@@ -37,8 +37,10 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
         cluster.wait(cluster.store_timeout(), cluster.registry.look_up(&BTreeSet::from([own.node]))).await;
     }
     let mut next_warning = cluster.now().plus(PUSHES_AFTER);
-    let (mut rosters, mut views) = (cluster.identity.watch(), cluster.host.members.watch());
-    let (mut pause, started) = (interval, cluster.now());
+    let mut rosters = cluster.identity.watch();
+    let mut views = cluster.host.members.watch();
+    let mut pause = interval;
+    let started = cluster.now();
     loop {
         if let Some(address) = find_older_duplicate(&cluster).await {
             let text = format!(
@@ -47,7 +49,8 @@ pub(super) async fn run(cluster: Arc<Cluster>) {
             );
             return cluster.parts.scope.fail("ingester-peers", text);
         }
-        let (before, progress) = (cluster.identity.get(), cluster.progress());
+        let before = cluster.identity.get();
+        let progress = cluster.progress();
         let error = round(&cluster).await.err().map(|error| error.to_string());
         if let Some(error) = &error {
             warn!(%error, "cannot update the ring");
@@ -84,7 +87,8 @@ async fn wait_for_writes(cluster: &Cluster, since: LogProgress) {
 
 /// Finds a running process with this node's id that has started earlier.
 async fn find_older_duplicate(cluster: &Cluster) -> Option<Address> {
-    let (node, host) = (cluster.identity.get().node, &cluster.host);
+    let node = cluster.identity.get().node;
+    let host = &cluster.host;
     for rival in host.members.rivals(ServiceKind::Ingester, node) {
         let is_older =
             (rival.process.started, &rival.address) < (host.members.own_process().started, &host.here);
@@ -169,8 +173,8 @@ pub(super) async fn stay_registered(cluster: Arc<Cluster>) {
     loop {
         cluster.host.env.sleep(MAX_VIEW_AGE).await;
         let own = cluster.identity.get();
-        let (registration, state) =
-            (NodeRecord::Registered(own.node), own.roster.get(own.node).map(|entry| entry.state));
+        let registration = NodeRecord::Registered(own.node);
+        let state = own.roster.get(own.node).map(|entry| entry.state);
         if state == Some(RosterState::Registered)
             && cluster.registry.read(registration).await.is_ok_and(|report| report.is_none())
         {
@@ -191,7 +195,8 @@ async fn handle_lost(cluster: &Cluster, answers: &Answers) -> Result<(), StepErr
     // No running node has rows, so waiting for nodes that have stopped cleanly keeps the whole cluster down.
     let is_new_cluster = present.iter().all(|node| !own.roster.has_reached(*node, RosterState::Registered));
     for (node, entry) in own.roster.entries().filter(|(node, _)| missing.contains(node)) {
-        let (name, factor) = (&entry.info.name, entry.info.replication_factor);
+        let name = &entry.info.name;
+        let factor = entry.info.replication_factor;
         let is_lost =
             unreachable.contains(&node) && answers.values().all(|status| status.unreachable.contains(&node));
         if factor == 1 {
@@ -249,7 +254,8 @@ async fn handle_sole_copy(
 
 /// Whether the cluster is a single process that has restarted on an empty disk.
 async fn is_predecessor(cluster: &Cluster, node: NodeId, name: &str) -> Result<bool, StepError> {
-    let (own, settings) = (cluster.identity.get(), &cluster.host.settings);
+    let own = cluster.identity.get();
+    let settings = &cluster.host.settings;
     if !settings.runs_all || own.roster.members().count() != 2 || own.is_admitted {
         return Ok(false);
     }

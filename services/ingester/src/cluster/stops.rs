@@ -135,7 +135,8 @@ async fn resume(cluster: &Cluster, node: NodeId, at: Timestamp) -> Result<(), St
 
 /// Revokes stops that the disk does not know, because it is an older copy.
 pub(super) async fn revoke_listed(cluster: &Cluster) -> Result<(), StepError> {
-    let (node, view) = (cluster.identity.get().node, cluster.registry.view());
+    let node = cluster.identity.get().node;
+    let view = cluster.registry.view();
     for at in view.stops(node) {
         let is_known = cluster.identity.get().stopped_at == Some(at);
         if !is_known && !cluster.parts.writer.is_stopped() && !is_resumed(cluster, node, at).await? {
@@ -159,7 +160,8 @@ pub(super) async fn check_readable(cluster: &Cluster) -> Result<(), StepError> {
 /// Whether all these nodes have stopped cleanly. If so, none of them takes rows under its id again.
 pub(super) async fn claim_stopped(cluster: &Cluster, nodes: &BTreeSet<NodeId>) -> Result<bool, StepError> {
     cluster.registry.refresh(cluster.period()).await?;
-    let (view, mut stops) = (cluster.registry.view(), Vec::new());
+    let view = cluster.registry.view();
+    let mut stops = Vec::new();
     for node in nodes {
         match view.stops(*node).last() {
             Some(at) if !is_resumed(cluster, *node, at).await? => stops.push((*node, at)),
@@ -187,7 +189,8 @@ pub(super) async fn claim_silent(cluster: &Cluster, node: NodeId, wait: Duration
 
 /// The roster of this node, and the uploads before a stop of the other one that plans may not show yet.
 pub(super) async fn final_report(cluster: &Cluster, node: NodeId) -> Result<NodeReport, StepError> {
-    let (view, now) = (cluster.registry.view(), cluster.host.env.clock.now());
+    let view = cluster.registry.view();
+    let now = cluster.host.env.clock.now();
     let mut report = NodeReport::default();
     if let Some(at) = view.stops(node).last() {
         report = cluster.registry.read(NodeRecord::Stopped { node, at }).await?.unwrap_or_default();

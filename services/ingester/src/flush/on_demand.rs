@@ -34,7 +34,8 @@ pub(crate) async fn flush_on_demand(
     request: FlushRequest,
 ) -> Result<FlushResponse, CallError> {
     let (sender, answer) = oneshot::channel();
-    let (flusher, inner) = (Arc::clone(flusher), scope.clone());
+    let flusher = Arc::clone(flusher);
+    let inner = scope.clone();
     scope.spawn("ingester-flush", async move {
         if let Some(flushed) = inner.until_cancelled(flush(&flusher, &request)).await {
             // The client may be gone.

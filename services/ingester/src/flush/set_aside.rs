@@ -53,7 +53,9 @@ pub(super) async fn set_aside(flusher: &Flusher, tenant: &Arc<Tenant>) {
     for frozen in tenant.rows.frozen_only_in_log() {
         match copy_records(flusher, tenant, &frozen).await {
             Ok(copy) => {
-                let (rows, bytes, file) = (frozen.rows.usage().rows, copy.bytes, copy.name.clone());
+                let rows = frozen.rows.usage().rows;
+                let bytes = copy.bytes;
+                let file = copy.name.clone();
                 flusher.set_aside.used.fetch_add(copy.bytes, Ordering::Relaxed);
                 tenant.rows.set_aside(&frozen, copy);
                 error!(

@@ -88,7 +88,8 @@ pub(crate) fn read(dir: &dyn Dir, name: &FileName) -> io::Result<Option<Recovere
         return Ok(None);
     };
     let Some(tenant) = parsed.tenant else { return Ok(None) };
-    let (mut node, mut records) = (None, Vec::new());
+    let mut node = None;
+    let mut records = Vec::new();
     let found = read_copy(dir, name, |position, record| match <[u8; 16]>::try_from(&record[..]) {
         Ok(id) if position == Position::START => node = Some(NodeId::from_u128(u128::from_le_bytes(id))),
         _ => records.push((WalPosition(position.0), record)),

@@ -53,14 +53,18 @@ async fn flush_rows(
     let Shared { env, node, log, files: segment_files, .. } = &*flusher.shared;
     let started = env.clock.monotonic();
     flusher.metrics.checkpoints.started.inc();
-    let (rows, upto) = (frozen.rows.usage(), frozen.upto);
+    let rows = frozen.rows.usage();
+    let upto = frozen.upto;
     let files = match frozen.written() {
         // An earlier flush wrote the files and could not confirm their record. The record may be in the log, so the
         // files must stay.
         Some(files) => files.clone(),
         None => {
-            let (env, node, metrics) = (env.clone(), node.log_id, flusher.metrics.clone());
-            let (tenant, frozen_rows) = (tenant.id.clone(), Arc::clone(&frozen));
+            let env = env.clone();
+            let node = node.log_id;
+            let metrics = flusher.metrics.clone();
+            let tenant = tenant.id.clone();
+            let frozen_rows = Arc::clone(&frozen);
             let version = flusher.shared.write_version.get();
             let write = segment_files.run(move |dir| {
                 let owner = FileOwner { tenant: &tenant, node, version };

@@ -64,14 +64,16 @@ impl DiskAge {
 
 /// A copy is settled, or adopted into memory.
 async fn wait_for_copies(env: &Env, backups: &BackupLog) {
-    let (mut wait, mut copies) = (Wait::new(env), backups.select(|_| true));
+    let mut wait = Wait::new(env);
+    let mut copies = backups.select(|_| true);
     while backups.retain_unsettled(&mut copies) {
         wait.pause("copies in the backup log").await;
     }
 }
 
 async fn wait_for_flushes(shared: &Shared) {
-    let (mut wait, start) = (Wait::new(&shared.env), shared.env.clock.monotonic());
+    let mut wait = Wait::new(&shared.env);
+    let start = shared.env.clock.monotonic();
     let mut tenants: Vec<TenantId> = shared.tenants.all().iter().map(|tenant| tenant.id.clone()).collect();
     loop {
         tenants.retain(|tenant| {
@@ -84,7 +86,8 @@ async fn wait_for_flushes(shared: &Shared) {
 }
 
 async fn wait_for_files(shared: &Shared) {
-    let (mut wait, mut old) = (Wait::new(&shared.env), None::<BTreeSet<FileName>>);
+    let mut wait = Wait::new(&shared.env);
+    let mut old = None::<BTreeSet<FileName>>;
     loop {
         let Some(files) = list_files(shared).await else {
             wait.pause("a directory that cannot be listed").await;
@@ -109,7 +112,8 @@ async fn list_files(shared: &Shared) -> Option<BTreeSet<FileName>> {
 
 /// Both logs delete old files by themselves. Only records that are still needed move to newer files.
 async fn wait_for_logs(shared: &Shared, backups: Option<&BackupLog>) {
-    let (mut wait, log) = (Wait::new(&shared.env), &shared.log);
+    let mut wait = Wait::new(&shared.env);
+    let log = &shared.log;
     let end = log.files().last().map_or(Position::START, |file| file.end);
     let backups = backups.map(|backups| (backups, backups.end()));
     while log.files().first().is_some_and(|oldest| oldest.first < end) {

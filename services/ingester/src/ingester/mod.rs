@@ -197,7 +197,8 @@ impl Ingester {
 
     /// Starts to prove that old rows leave the disks.
     pub(crate) fn track_disk_age(&self) {
-        let (disk_age, shared) = (Arc::clone(&self.disk_age), Arc::clone(&self.shared));
+        let disk_age = Arc::clone(&self.disk_age);
+        let shared = Arc::clone(&self.shared);
         let backups = self.cluster.as_ref().map(|cluster| Arc::clone(&cluster.backups));
         spawn_until_cancelled(&self.scope, "ingester-disk-age", async move {
             disk_age.run(&shared, backups).await

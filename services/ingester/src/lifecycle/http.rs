@@ -110,7 +110,8 @@ async fn shutdown(State(state): State<Arc<HttpState>>, request: Request<Body>) -
     if shutdown.terminate {
         ingester.scope.ask_for_end();
     } else {
-        let (ingester, host) = (Arc::clone(ingester), state.host.clone());
+        let ingester = Arc::clone(ingester);
+        let host = state.host.clone();
         ingester.scope.clone().spawn("ingester-shutdown", async move {
             if shutdown.flush {
                 ingester.scope.until_cancelled(Box::pin(ingester.evacuate())).await;

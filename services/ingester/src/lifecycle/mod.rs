@@ -110,7 +110,8 @@ impl IngesterModule {
         let host = &self.host;
         let dir = (host.open_dir)(Path::new(&self.settings.wal.dir))
             .map_err(|error| StartError::caused_by("open ingester.wal.dir", error))?;
-        let (store, env) = (host.store.clone(), host.env.clone());
+        let store = host.store.clone();
+        let env = host.env.clone();
         let probe = Arc::clone(&self.store_probe).run(store, Arc::clone(&dir), env, scope.clone());
         scope.spawn("ingester-store-probe", probe);
         let ingester = Arc::new(self.replay(dir, scope).await?);
@@ -149,7 +150,8 @@ impl IngesterModule {
         };
         let settings = self.log_settings(dir.space().map_or(0, |space| space.total));
         let (recovery, replayed) = if dir.blocks() {
-            let (dir, settings) = (Arc::clone(&dir), settings.clone());
+            let dir = Arc::clone(&dir);
+            let settings = settings.clone();
             let replaying = tokio::task::spawn_blocking(move || replay.run(&dir, settings));
             replaying.await.map_err(|error| StartError::caused_by("replay the log", error))??
         } else {
@@ -260,7 +262,8 @@ fn log_file_bytes(budget: u64, disk: u64) -> u64 {
 /// Deletes the node's id, so that the next start creates a new one. The id stays if rows should have been uploaded and
 /// are not: they belong to this node.
 async fn forget_identity(ingester: &Ingester, should_be_empty: bool) {
-    let (node, backlog) = (ingester.shared.node.id(), ingester.flusher.backlog());
+    let node = ingester.shared.node.id();
+    let backlog = ingester.flusher.backlog();
     if should_be_empty && !backlog.is_empty() {
         let Backlog { rows, files, pushes } = backlog;
         error!(%node, rows, files, pushes, "rows are not in the store; the node keeps its id");

@@ -112,7 +112,8 @@ mod tests {
     fn start(world: &World) -> (Arc<StoreProbe>, Scope) {
         let backing = Backing::other(Arc::new(world.store.clone()));
         let store = Store::new(backing, StoreOptions::default(), world.env.clone(), &Registry::default());
-        let (probe, scope) = (Arc::new(StoreProbe::default()), Scope::default());
+        let probe = Arc::new(StoreProbe::default());
+        let scope = Scope::default();
         let dir: Arc<dyn Dir> = Arc::new(world.wal_dir.clone());
         scope.spawn("probe", Arc::clone(&probe).run(store, dir, world.env.clone(), scope.clone()));
         (probe, scope)

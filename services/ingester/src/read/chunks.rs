@@ -58,7 +58,8 @@ async fn plan(
         overlap.chunks().map(|(chunk, _)| chunk).filter(|chunk| possible.contains(*chunk)).peekable();
     let mut plans = Vec::new();
     while chunks.peek().is_some() {
-        let (mut group, mut bytes) = (OrdinalSet::none(possible.count()), 0);
+        let mut group = OrdinalSet::none(possible.count());
+        let mut bytes = 0;
         while let Some(chunk) = chunks.next_if(|_| bytes < MESSAGE_BYTES as u64) {
             group.insert(chunk);
             bytes += segment

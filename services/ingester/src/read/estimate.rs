@@ -19,7 +19,8 @@ pub(super) async fn read(
 ) -> Result<Estimate, CallError> {
     let mut ids = Vec::new();
     let mut estimate = Estimate::default();
-    let (mut decoder, mut visible) = (Decoder::new(), VisibleRows::new(selection));
+    let mut decoder = Decoder::new();
+    let mut visible = VisibleRows::new(selection);
     for source in sources {
         let selected = SelectedSource::new(source, selection).await?;
         if let Some(local) = selected.source.visible_segment(selection) {

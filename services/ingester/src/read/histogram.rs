@@ -263,11 +263,13 @@ struct Batches {
 impl Batches {
     fn new(from: &Source, counts: Counts, source: HistogramSource, width: i64) -> Result<Self, CallError> {
         let Counts { cells, levels } = counts;
-        let (mut texts, mut stream_texts) = (Vec::new(), from.texts());
+        let mut texts = Vec::new();
+        let mut stream_texts = from.texts();
         for cells in cells.chunk_by(|one, other| one.stream == other.stream) {
             texts.push(stream_texts.get(cells[0].stream)?);
         }
-        let (cells, texts) = (cells.into_iter().peekable(), texts.into_iter());
+        let cells = cells.into_iter().peekable();
+        let texts = texts.into_iter();
         Ok(Self { cells, texts, levels: levels.texts, source, width, last: None })
     }
 

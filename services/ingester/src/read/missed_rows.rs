@@ -53,7 +53,8 @@ pub(super) async fn read(shared: Arc<Shared>, gap: Gap, turns: Arc<FairQueue>) -
     let node = shared.node.id();
     let read = shared.files.run(move |dir| {
         let _turn = turn;
-        let (mut events, mut bytes) = (Vec::new(), 0);
+        let mut events = Vec::new();
+        let mut bytes = 0;
         let scanned = read_records(dir, &files, &range, |position, record| {
             if bytes >= MAX_BYTES {
                 return Err(CopyError::TooLarge { most: MAX_BYTES as u64 });
@@ -93,7 +94,8 @@ fn detach(batch: &mut RowBatch) -> usize {
         row.line = Bytes::copy_from_slice(&row.line);
         bytes += ROW_BYTES + row.line.len();
         for Pair { name, value } in &mut row.metadata {
-            (*name, *value) = (Text::from(name.as_str().to_owned()), Text::from(value.as_str().to_owned()));
+            *name = Text::from(name.as_str().to_owned());
+            *value = Text::from(value.as_str().to_owned());
             bytes += name.as_bytes().len() + value.as_bytes().len();
         }
     }

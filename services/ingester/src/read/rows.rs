@@ -128,8 +128,10 @@ fn compare(a: &RowPlace, b: &RowPlace, direction: Direction) -> Ordering {
 
 impl Merge {
     async fn new(sources: Vec<Source>, query: RowsQuery) -> Result<Self, CallError> {
-        let (mut selected, mut unopened) = (Vec::with_capacity(sources.len()), Vec::new());
-        let (needles, mut labelled) = (RowNeedles::new(&query.needles)?, Vec::new());
+        let mut selected = Vec::with_capacity(sources.len());
+        let mut unopened = Vec::new();
+        let needles = RowNeedles::new(&query.needles)?;
+        let mut labelled = Vec::new();
         for (number, source) in sources.into_iter().enumerate() {
             let source = SelectedSource::new(source, &query.selection).await?;
             let mut chunks = source.chunks(&query.selection);
@@ -202,7 +204,8 @@ impl Merge {
         if self.sources.len() == 1 {
             return Ok(Some(first));
         }
-        let (time, stream) = (first.place.time, first.place.stream);
+        let time = first.place.time;
+        let stream = first.place.stream;
         let is_tie = |head: &Head| (head.place.time, head.place.stream) == (time, stream);
         let mut ties = vec![first];
         loop {
@@ -277,14 +280,16 @@ impl Merge {
                 break;
             }
             let chunk = self.sources[next.source].source.chunk(next.number, Columns::ALL).await?;
-            let (selected, selection) = (&self.sources[next.source], &self.query.selection);
+            let selected = &self.sources[next.source];
+            let selection = &self.query.selection;
             let visible = self.visible.find(selected, &chunk, selection, &mut self.decoder, |_| true).await?;
             let mut rows = self.matching_rows(&chunk, next.source, visible)?;
             let chunk = Arc::new(OpenChunk::new(chunk, rows.iter().map(|place| place.row).collect()));
             let direction = self.query.direction;
             rows.sort_unstable_by(|a, b| compare(b, a, direction));
             if let Some(place) = rows.pop() {
-                let (source, slot) = (next.source, self.open.len());
+                let source = next.source;
+                let slot = self.open.len();
                 self.heads.push(Head { place, source, chunk, slot, direction });
                 self.open.push(Some(rows));
             }
@@ -451,7 +456,8 @@ impl BatchBuilder {
     }
 
     fn stream(&mut self, stream: u32, known: &Streams) -> u32 {
-        let (streams, bytes) = (&mut self.batch.streams, &mut self.bytes);
+        let streams = &mut self.batch.streams;
+        let bytes = &mut self.bytes;
         *self.streams.entry(stream).or_insert_with(|| {
             let labels = known.known[stream as usize].labels.clone();
             *bytes += labels.len();

@@ -32,7 +32,8 @@ pub(super) fn subscribe(
     max_dropped: usize,
     log_reads: &Arc<FairQueue>,
 ) -> Result<StreamResponse<TailStart, TailEvent>, CallError> {
-    let (node, now) = (shared.node.id(), shared.env.clock.monotonic());
+    let node = shared.node.id();
+    let now = shared.env.clock.monotonic();
     let filter = Arc::new(TailFilter {
         selection: compile_selection(&request.selection)?,
         needles: compile_needles(&request.needles)?,
@@ -46,7 +47,8 @@ pub(super) fn subscribe(
         Some(from) => Some(resume_after(shared, from)),
         None => is_missed(id_start.time).then_some(id_start.position),
     };
-    let (changes, has_stopped) = (tenant.feed.changes(), shared.node.has_stopped.subscribe());
+    let changes = tenant.feed.changes();
+    let has_stopped = shared.node.has_stopped.subscribe();
     let (listener, mut position) = tenant.feed.listen(Arc::clone(&filter), from, shared.log.applied());
     let last_push = tenant.feed.last_push();
     let mut missed = stream::empty().boxed();
@@ -138,7 +140,8 @@ impl Subscription {
     async fn changed_before_heartbeat(&mut self) -> bool {
         let timer = pin!(self.shared.env.sleep(HEARTBEAT));
         // Neither fails: the tenant and the node have the senders, and both are held here.
-        let (push, stop) = (pin!(self.changes.changed()), pin!(self.has_stopped.changed()));
+        let push = pin!(self.changes.changed());
+        let stop = pin!(self.has_stopped.changed());
         matches!(select(timer, select(push, stop)).await, Either::Right(_))
     }
 }

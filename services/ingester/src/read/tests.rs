@@ -196,8 +196,8 @@ fn sealed_rows_are_sent_as_chunks_if_the_caller_can_use_them() {
             deletes_known: Vec::new(),
             chunks: Some(ChunkOffer { format_version, max_bytes }),
         };
-        let (mut sources, selection) =
-            (sources(&tenant), VisibleSelection::new(compile_selection(&request.selection).unwrap(), hidden));
+        let mut sources = sources(&tenant);
+        let selection = VisibleSelection::new(compile_selection(&request.selection).unwrap(), hidden);
         let size = |batch| match batch {
             Ok(ReadBatch::Chunks(batch)) => batch.pages.concat().len() as u64,
             other => panic!("{other:?}"),
@@ -319,7 +319,8 @@ proptest! {
         let spread = |line: &Line<'static>| (line.0, line.1 * HALF, line.2);
         let pushes: Vec<Vec<Line<'_>>> = pushes.iter().map(|push| push.iter().map(spread).collect()).collect();
         let tenant = tenant(&pushes);
-        let (from, to) = (start * 2 * HALF + 1, (start + minutes) * 2 * HALF + 1);
+        let from = start * 2 * HALF + 1;
+        let to = (start + minutes) * 2 * HALF + 1;
         let width_ns = i64::from(width) * 2 * HALF;
         let query = histogram::HistogramQuery {
             selection: visible(&selection(&[], from, to)),

@@ -25,7 +25,8 @@ pub(super) struct VisibleRows {
 
 impl VisibleRows {
     pub(super) fn new(selection: &VisibleSelection) -> Self {
-        let (first, last) = (selection.start, selection.end.minus(Span::from_nanos(1)));
+        let first = selection.start;
+        let last = selection.end.minus(Span::from_nanos(1));
         let hidden = &selection.hidden;
         Self {
             is_all: !hidden.touches(first, last),
@@ -53,7 +54,8 @@ impl VisibleRows {
         decoder: &mut Decoder,
         is_wanted: impl Fn(u32) -> bool,
     ) -> Result<Vec<Part>, CallError> {
-        let (source, info) = (&selected.source, chunk.info());
+        let source = &selected.source;
+        let info = chunk.info();
         let unreadable = |error| source.unreadable(&error);
         let is_whole = selection.has_time(info.first_time) && selection.has_time(info.last_time);
         let mut parts = Vec::new();
@@ -70,7 +72,8 @@ impl VisibleRows {
             return Ok(parts);
         }
         let hider = self.hider.take().unwrap_or_else(|| RowHider::new(Arc::clone(&selection.hidden)));
-        let (source, chunk) = (source.clone(), Arc::clone(chunk));
+        let source = source.clone();
+        let chunk = Arc::clone(chunk);
         let hidden = selection.run_if(true, move |_, budget| {
             let mut hider = hider.within(budget);
             remove_hidden(&mut hider, &source, &chunk, parts).map(|visible| (hider, visible))
@@ -87,7 +90,8 @@ fn remove_hidden(
     chunk: &Chunk,
     parts: Vec<Part>,
 ) -> Result<Vec<Part>, CallError> {
-    let (mut decoder, mut visible) = (Decoder::new(), Vec::new());
+    let mut decoder = Decoder::new();
+    let mut visible = Vec::new();
     for (stream, rows) in parts {
         let rules = hider.stream(source.stream_id(stream)?, || source.labels(stream))?;
         let done =

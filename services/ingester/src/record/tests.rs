@@ -27,7 +27,8 @@ fn a_push() -> (TenantId, AppendRequest) {
 }
 
 fn a_hand_over() -> HandOverRecord {
-    let (first, last) = (Timestamp::from_nanos(3), Timestamp::from_nanos(5));
+    let first = Timestamp::from_nanos(3);
+    let last = Timestamp::from_nanos(5);
     let summary = LabelSummary { name: "app".to_owned(), values: vec!["x".to_owned()] };
     let entry = SegmentEntry {
         id: SegmentId::from_u128(12),

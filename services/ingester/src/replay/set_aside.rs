@@ -54,7 +54,8 @@ fn apply_file(
     result: &mut ReplayResult,
 ) -> Result<(), StartError> {
     let RecoveredSetAsideFile { file, tenant: id, records, .. } = found;
-    let (file, flushed_upto) = (Arc::new(file), file_records.flushed_upto(&id));
+    let file = Arc::new(file);
+    let flushed_upto = file_records.flushed_upto(&id);
     let mut rows = 0;
     for (position, bytes) in records {
         if has_own_positions && position <= flushed_upto {

@@ -55,7 +55,8 @@ impl<'a> Spill<'a> {
     }
 
     fn flush(&self, replay: &Replay, tenant: &Tenant) -> Result<(), FlushError> {
-        let (clock, metrics) = (&replay.env.clock, &replay.flush_metrics);
+        let clock = &replay.env.clock;
+        let metrics = &replay.flush_metrics;
         let owner = FileOwner { tenant: &tenant.id, node: self.node, version: replay.write_version.get() };
         tenant.rows.freeze();
         while let Some(frozen) = tenant.rows.oldest_frozen() {

@@ -129,7 +129,8 @@ impl Sealer {
 
     /// When the rows in the arena are sealed if no query comes. `None` if sealing them does not pay.
     fn due(&self, stats: &RowStats) -> Option<Monotonic> {
-        let (plain, times) = (stats.plain, stats.plain_times?);
+        let plain = stats.plain;
+        let times = stats.plain_times?;
         let min_bytes =
             self.settings.min_size.as_usize().saturating_mul(plain.streams.div_ceil(STREAMS_PER_MIN_SIZE));
         if self.settings.cpu_share == 0.0 || plain.raw_bytes < min_bytes || stats.fills_segment() {
@@ -187,7 +188,8 @@ impl Sealer {
     async fn seal(&self, tenant: &Tenant) {
         let Some(parts) = tenant.rows.begin_seal() else { return };
         let inputs = choose_inputs(parts);
-        let (rows, provenance) = (inputs.clone(), Provenance::fresh(self.env.new_segment_id(), self.node));
+        let rows = inputs.clone();
+        let provenance = Provenance::fresh(self.env.new_segment_id(), self.node);
         match self.env.compute(move || rows.seal(provenance)).await {
             Ok(Ok(sealed)) => {
                 tenant.rows.finish_seal(&inputs, sealed);

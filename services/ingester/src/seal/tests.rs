@@ -14,9 +14,11 @@ struct Fixture {
 
 impl Fixture {
     fn new(world: &World, settings: SealingSettings) -> Self {
-        let (env, tenants) = (world.env.clone(), Arc::new(Tenants::default()));
+        let env = world.env.clone();
+        let tenants = Arc::new(Tenants::default());
         let tenant = tenants.find_or_create(&"acme".parse().unwrap());
-        let (node, metrics) = (env.new_node_id(), SealMetrics::new(&Registry::default()));
+        let node = env.new_node_id();
+        let metrics = SealMetrics::new(&Registry::default());
         Self { sealer: Sealer::new(env, node, tenants, settings, metrics), tenant, pushes: 0 }
     }
 

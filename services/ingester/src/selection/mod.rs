@@ -32,7 +32,8 @@ impl VisibleSelection {
     ) -> Result<Self, CallError> {
         let may_be_slow = is_costly(&selection, &[]);
         let compiled = threads.run_if(may_be_slow, tenant, move |_| compile_selection(&selection)).await;
-        let (selection, hidden) = (Arc::new(compiled.map_err(panicked)??), Arc::new(hidden));
+        let selection = Arc::new(compiled.map_err(panicked)??);
+        let hidden = Arc::new(hidden);
         Ok(Self { selection, hidden, threads: threads.clone(), tenant: tenant.clone() })
     }
 

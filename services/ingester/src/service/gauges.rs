@@ -87,7 +87,8 @@ fn register_uploads(gauges: &Gauges<'_>) {
         bytes,
         gauges.computed(|ingester| {
             let disk = &ingester.shared.capacity.disk;
-            let (waiting, uploaded) = (disk.waiting() as f64, disk.uploaded() as f64);
+            let waiting = disk.waiting() as f64;
+            let uploaded = disk.uploaded() as f64;
             vec![(["waiting".to_owned()], waiting), (["uploaded".to_owned()], uploaded)]
         }),
     );

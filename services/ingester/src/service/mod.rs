@@ -96,7 +96,8 @@ impl IngesterRpc for IngesterService {
         context: TenantContext,
         request: ReadRequest,
     ) -> Result<StreamResponse<ReadHead, ReadBatch>, CallError> {
-        let (ingester, tenant) = (Arc::clone(self.ingester()?), context.tenant.clone());
+        let ingester = Arc::clone(self.ingester()?);
+        let tenant = context.tenant.clone();
         let is_costly = is_costly(&request.selection, &request.needles);
         let read = Box::pin(async move { ingester.reader.rows(&context, request).await });
         self.answer(tenant, is_costly, read).await
@@ -107,7 +108,8 @@ impl IngesterRpc for IngesterService {
         context: TenantContext,
         request: LabelsRequest,
     ) -> Result<StreamResponse<ReadHead, TextBatch>, CallError> {
-        let (ingester, tenant) = (Arc::clone(self.ingester()?), context.tenant.clone());
+        let ingester = Arc::clone(self.ingester()?);
+        let tenant = context.tenant.clone();
         let is_costly = is_costly(&request.selection, &[]);
         let read = Box::pin(async move { ingester.reader.labels(&context, request).await });
         self.answer(tenant, is_costly, read).await
@@ -118,7 +120,8 @@ impl IngesterRpc for IngesterService {
         context: TenantContext,
         request: HistogramRequest,
     ) -> Result<StreamResponse<ReadHead, HistogramBatch>, CallError> {
-        let (ingester, tenant) = (Arc::clone(self.ingester()?), context.tenant.clone());
+        let ingester = Arc::clone(self.ingester()?);
+        let tenant = context.tenant.clone();
         let is_costly = is_costly(&request.selection, &[]);
         let read = Box::pin(async move { ingester.reader.histogram(&context, request).await });
         self.answer(tenant, is_costly, read).await
@@ -129,7 +132,8 @@ impl IngesterRpc for IngesterService {
         context: TenantContext,
         request: EstimateRequest,
     ) -> Result<Estimate, CallError> {
-        let (ingester, tenant) = (Arc::clone(self.ingester()?), context.tenant.clone());
+        let ingester = Arc::clone(self.ingester()?);
+        let tenant = context.tenant.clone();
         let is_costly = is_costly(&request.selection, &request.needles);
         let read = Box::pin(async move { ingester.reader.estimate(&context, request).await });
         self.ingester()?.reader.costly.run(&tenant, is_costly, read).await
@@ -158,7 +162,8 @@ impl Replica for IngesterService {
         context: TenantContext,
         attempt: Attempt,
     ) -> Result<ReplicateResponse, CallError> {
-        let (Ingester { shared, writer, .. }, cluster) = (&**self.ingester()?, self.cluster()?);
+        let Ingester { shared, writer, .. } = &**self.ingester()?;
+        let cluster = self.cluster()?;
         cluster.check_attempt(&attempt)?;
         let fenced = cluster.fenced_replicas(&attempt);
         if !fenced.is_empty() {
@@ -208,7 +213,8 @@ impl Tail for IngesterService {
         context: TenantContext,
         request: SubscribeRequest,
     ) -> Result<StreamResponse<TailStart, TailEvent>, CallError> {
-        let (ingester, tenant) = (Arc::clone(self.ingester()?), context.tenant.clone());
+        let ingester = Arc::clone(self.ingester()?);
+        let tenant = context.tenant.clone();
         let is_costly = is_costly(&request.selection, &request.needles);
         let subscribe = async move { ingester.reader.subscribe(&context.tenant, request) };
         self.ingester()?.reader.costly.stream(tenant, is_costly, subscribe).await

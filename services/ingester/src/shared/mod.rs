@@ -34,7 +34,8 @@ pub(crate) fn spawn_until_cancelled(
     name: &'static str,
     task: impl Future<Output = ()> + Send + 'static,
 ) {
-    let (inner, task) = (scope.clone(), Box::pin(task));
+    let inner = scope.clone();
+    let task = Box::pin(task);
     scope.spawn(name, async move {
         inner.until_cancelled(task).await;
     });

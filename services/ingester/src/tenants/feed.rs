@@ -210,7 +210,8 @@ impl Feed {
             return TailRead::Dropped(TailEvent::Dropped { rows, examples, position: listener.read });
         }
         let first = buffer.pushes.partition_point(|push| push.position <= listener.read);
-        let (mut pushes, mut bytes) = (Vec::new(), 0);
+        let mut pushes = Vec::new();
+        let mut bytes = 0;
         for push in buffer.pushes.range(first..) {
             if bytes >= max_bytes {
                 break;

@@ -252,7 +252,8 @@ impl TenantRows {
 
     pub(crate) fn stats(&self) -> RowStats {
         let places = self.places.lock();
-        let (plain, parts) = (self.arena.usage(), places.parts.usage());
+        let plain = self.arena.usage();
+        let parts = places.parts.usage();
         let waiting_bytes = plain.memory_bytes + parts.memory_bytes;
         let mut stats = RowStats {
             plain,

@@ -111,7 +111,8 @@ impl<'l> StreamLimits<'l> {
             Some(own) if own_count => (own.max_streams_per_user, own.max_global_streams_per_user),
             _ => (limits.max_streams_per_user, limits.max_global_streams_per_user),
         };
-        let (local, global) = (local as usize, global as usize);
+        let local = local as usize;
+        let global = global as usize;
         let share = global.div_ceil(primaries.max(1) as usize);
         let max_streams = match (local, share) {
             (0, share) => share,
@@ -154,8 +155,8 @@ impl Streams {
             table.check_room(limits)?;
         }
         let shards = push.shards.max(1);
-        let (rate, burst) =
-            (limits.rate as f64 * f64::from(shards), limits.burst.saturating_mul(u64::from(shards)));
+        let rate = limits.rate as f64 * f64::from(shards);
+        let burst = limits.burst.saturating_mul(u64::from(shards));
         let new = || TokenBucket::new(rate, burst, now);
         let stream = table.find_or_create(push.id, push.label_bytes, limits.group, now, new);
         stream.last_push = now;
@@ -327,7 +328,8 @@ mod tests {
 
     #[test]
     fn the_labels_of_active_streams_have_a_limit() {
-        let (streams, limits) = (Streams::default(), StreamLimits { max_streams: 100, ..LIMITS });
+        let streams = Streams::default();
+        let limits = StreamLimits { max_streams: 100, ..LIMITS };
         let large = |number| StreamPush { label_bytes: 8 << 20, ..push(number, 1) };
         assert_eq!(streams.admit(large(1), limits, at(0)), Ok(()));
         assert_eq!(streams.admit(large(2), limits, at(0)), Ok(()));

@@ -57,7 +57,8 @@ impl PushOutcome {
     ) {
         if self.unfit > 0 {
             unreadable_records.inc();
-            let (position, rows) = (position.0, self.unfit);
+            let position = position.0;
+            let rows = self.unfit;
             error!(%tenant, position, rows, "the log has rows that no segment can hold; they are skipped");
         }
     }

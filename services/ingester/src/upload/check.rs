@@ -35,7 +35,8 @@ struct Findings {
 
 /// Runs for ever.
 pub(crate) async fn check_uploads(uploader: Arc<Uploader>) {
-    let (env, list) = (&uploader.shared.env, &uploader.handed_over);
+    let env = &uploader.shared.env;
+    let list = &uploader.handed_over;
     let keep = uploader.settings.keep_handed_over;
     let mut checks_all = true;
     let mut newest = None;
@@ -105,7 +106,8 @@ async fn check_all(uploader: &Uploader, mut entries: Vec<Entry>) -> Result<Findi
 
 /// Returns whether the segment was lost and is uploaded again.
 async fn check(uploader: &Uploader, catalog: &Catalog, named: &Entry) -> Result<bool, UploadError> {
-    let (tenant, entry) = (&named.tenant.id, &named.segment.entry);
+    let tenant = &named.tenant.id;
+    let entry = &named.segment.entry;
     let add = Key::fact(tenant, entry.partition, FactName { kind: FactKind::Add, id: fact_id(entry.id) });
     let object = Key::segment(tenant, entry.partition, entry.id);
     if exists(uploader, &add).await? && (entry.embedded.is_some() || exists(uploader, &object).await?) {
@@ -124,7 +126,8 @@ async fn check(uploader: &Uploader, catalog: &Catalog, named: &Entry) -> Result<
 /// Returns the number of failures so far.
 fn count_failure(Entry { tenant, segment }: &Entry, problem: &UploadError) -> u32 {
     let failures = segment.add_failure();
-    let (entry, error) = (&segment.entry, problem.text());
+    let entry = &segment.entry;
+    let error = problem.text();
     if segment.is_file_removed() || failures >= MAX_FAILURES {
         segment.set_lost();
         error!(
@@ -148,7 +151,8 @@ async fn exists(uploader: &Uploader, key: &Key) -> Result<bool, UploadError> {
 /// The segment keeps its id, because backups and the reports of other nodes name it too.
 async fn upload_again(uploader: &Uploader, Entry { tenant, segment }: &Entry) -> Result<(), UploadError> {
     // The reference keeps the file on the disk.
-    let (file, id) = (Arc::clone(&segment.file), segment.entry.id);
+    let file = Arc::clone(&segment.file);
+    let id = segment.entry.id;
     let upload = async {
         let open = uploader.shared.files.open(&file).await.map_err(UploadError::File)?;
         let NewSegment { embedded_bytes, .. } = put_object(uploader, &tenant.id, &file, &open, id).await?;

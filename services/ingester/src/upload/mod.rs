@@ -177,7 +177,8 @@ async fn try_upload(uploader: &Uploader, mut task: Task) {
     match steps::upload(uploader, &task).await {
         Ok(entry) => {
             let now = env.clock.monotonic();
-            let (took, waited) = (now.since(started), now.since(task.file.since));
+            let took = now.since(started);
+            let waited = now.since(task.file.since);
             uploader.metrics.count_upload(&task.tenant.id, task.file.bytes, waited);
             info!(
                 tenant = %task.tenant.id,
@@ -196,8 +197,10 @@ async fn try_upload(uploader: &Uploader, mut task: Task) {
             uploader.metrics.failures.inc();
             task.tries += 1;
             let wait = wait_after(uploader, &problem, task.tries);
-            let (tenant, file) = (&task.tenant.id, task.file.name());
-            let (tries, text) = (task.tries, problem.text());
+            let tenant = &task.tenant.id;
+            let file = task.file.name();
+            let tries = task.tries;
+            let text = problem.text();
             if problem.is_transient() {
                 warn!(%tenant, %file, attempts = tries, error = %text, "segment upload failed and will be retried");
             } else {

@@ -43,8 +43,10 @@ pub(super) fn rewrite(
     let read = |error: Corrupt| RewriteError::Read(error.into());
     for number in 0..segment.totals().chunks {
         let chunk = segment.chunk_of(object, number, Columns::ALL).map_err(read)?;
-        let (times, lines) = (chunk.times()?, chunk.lines(&mut decoder)?);
-        let (levels, stamps) = (chunk.levels(&mut decoder)?, chunk.stamps(&mut decoder)?);
+        let times = chunk.times()?;
+        let lines = chunk.lines(&mut decoder)?;
+        let levels = chunk.levels(&mut decoder)?;
+        let stamps = chunk.stamps(&mut decoder)?;
         for run in chunk.streams(&mut decoder)? {
             // A stream may continue in the next chunk.
             if current != Some(run.stream) {

@@ -95,7 +95,8 @@ async fn put(
     let Ticket { segment, deadline } = ticket;
     // The object comes before its catalog entry, because planners read every segment that the catalog lists.
     let new = put_object(uploader, &task.tenant.id, &task.file, open, segment).await?;
-    let (partition, fact) = (new.entry.partition, fact_id(segment));
+    let partition = new.entry.partition;
+    let fact = fact_id(segment);
     let clock = &uploader.shared.env.clock;
     let started = clock.monotonic();
     let added = uploader.catalog.add(&task.tenant.id, partition, fact, vec![new.clone()], deadline).await;
@@ -169,7 +170,8 @@ async fn object(
     let is_small = file.bytes < EMBED_BELOW_BYTES;
     let source = FileSource::new(&uploader.shared.files, file);
     let whole = if has_own_id && !is_small { None } else { Some(read_all(&source).await?) };
-    let (file, stored) = (Arc::clone(file), open.clone());
+    let file = Arc::clone(file);
+    let stored = open.clone();
     let make = move || -> Result<Object, UploadError> {
         match whole {
             Some(whole) if !has_own_id => {

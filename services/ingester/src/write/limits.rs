@@ -32,7 +32,8 @@ pub(super) fn apply(
     let limits = writer.limits.limits(&tenant.id);
     let logs_new_streams = writer.limits.operational(&tenant.id).log_stream_creation;
     let now = writer.shared.env.clock.monotonic();
-    let (streams, is_import) = (tenant.streams_of(&request), request.is_import);
+    let streams = tenant.streams_of(&request);
+    let is_import = request.is_import;
     let primaries = streams.count_primaries(primaries, now);
     let mut outcomes = vec![StreamOutcome::default(); request.streams.len()];
     let mut refused = Vec::new();

@@ -45,14 +45,16 @@ pub(super) fn too_many_imported_streams(tenant: &TenantId, limit: u32) -> Failur
 
 /// For a stream over its rate limit. The text names up to `max_named` rows; 0 names all.
 pub(super) fn too_fast(tenant: &TenantId, stream: &AppendStream, rate: u64, max_named: u32) -> Failure {
-    let (limit, labels) = (ByteSize::bytes(rate), &stream.labels);
+    let limit = ByteSize::bytes(rate);
+    let labels = &stream.labels;
     let named = if max_named == 0 { usize::MAX } else { max_named as usize };
     let mut text = String::new();
     for entry in stream.entries.iter().take(named) {
         if text.len() >= MAX_TEXT_BYTES {
             break;
         }
-        let (time, size) = (go_time(entry.timestamp), ByteSize::bytes(entry.line.len() as u64));
+        let time = go_time(entry.timestamp);
+        let size = ByteSize::bytes(entry.line.len() as u64);
         write_text(
             &mut text,
             format_args!(

@@ -70,7 +70,8 @@ struct FilterArgs {
 
 impl AnalyzeArgs {
     pub(crate) fn run(&self) -> Result<(), Failure> {
-        let (mut report, mut warnings) = (Report::new(&self.report, &self.fields), BTreeSet::new());
+        let mut report = Report::new(&self.report, &self.fields);
+        let mut warnings = BTreeSet::new();
         match self.sources.as_slice() {
             [query] if is_query(query) => block_on(self.read_server(query, &mut report, &mut warnings))?,
             sources if sources.iter().any(|source| is_query(source)) => {
@@ -101,7 +102,8 @@ impl AnalyzeArgs {
         report: &mut Report<'_>,
         warnings: &mut BTreeSet<String>,
     ) -> Result<(), Failure> {
-        let (query, range) = (parse_log_query(query)?, self.range.resolve()?);
+        let query = parse_log_query(query)?;
+        let range = self.range.resolve()?;
         let selection = Selection { query, range, direction: Direction::Forward };
         let mut reader = RowReader::new(&self.connect.connect()?, selection, None);
         let progress = Progress::new(range.length().nanos().unsigned_abs());

@@ -100,7 +100,8 @@ impl<'a> Report<'a> {
 
     /// Counts a record that has passed the filters.
     pub(super) fn add(&mut self, record: &Record) {
-        let (options, fields) = (self.options, self.fields);
+        let options = self.options;
+        let fields = self.fields;
         self.passed += 1;
         if self.has(Topic::Speed)
             && let Some(duration) = record.number(&fields.duration_field)

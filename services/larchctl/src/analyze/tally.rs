@@ -62,9 +62,11 @@ impl Counter {
 impl Distribution {
     pub(super) fn add(&mut self, number: f64) {
         if self.count == 0 {
-            (self.min, self.max) = (number, number);
+            self.min = number;
+            self.max = number;
         }
-        (self.min, self.max) = (self.min.min(number), self.max.max(number));
+        self.min = self.min.min(number);
+        self.max = self.max.max(number);
         self.count += 1;
         self.sum += number;
         *self.counts.entry(number.to_bits() & (u64::MAX << self.dropped_bits)).or_default() += 1;
@@ -82,7 +84,8 @@ impl Distribution {
         let mut numbers =
             Vec::from_iter(self.counts.iter().map(|(bits, count)| (f64::from_bits(*bits), *count)));
         numbers.sort_unstable_by(|a, b| a.0.total_cmp(&b.0));
-        let (index, mut passed) = (self.count * percent / 100, 0);
+        let index = self.count * percent / 100;
+        let mut passed = 0;
         for (number, count) in numbers {
             passed += count;
             if passed > index {

@@ -40,7 +40,8 @@ impl CheckArgs {
     pub(crate) fn run(self) -> Result<(), Failure> {
         let server = self.connect.resolve(0)?;
         let own = server.options.tenant.clone();
-        let (client, time) = (server.connect()?, now().nanos());
+        let client = server.connect()?;
+        let time = now().nanos();
         let old_tenants = match self.old {
             Some(others) => [own].into_iter().chain(others.into_iter().map(Some)).collect(),
             None => Vec::new(),

@@ -102,7 +102,8 @@ async fn status(arguments: StatusArgs) -> Result<(), Failure> {
 
 /// Waits until the cluster can spare any one zone. The server may restart meanwhile.
 async fn wait(client: &Client, timeout: Span) -> Result<Ring, Failure> {
-    let (begun, mut shown) = (Instant::now(), Vec::new());
+    let begun = Instant::now();
+    let mut shown = Vec::new();
     let refuse = |reason: &str| Err(Failure::Command(reason.to_owned()));
     loop {
         let (blockers, failure): (_, fn(String) -> Failure) = match read_ring(client).await {
@@ -134,7 +135,8 @@ async fn wait(client: &Client, timeout: Span) -> Result<Ring, Failure> {
 
 /// Outlasts all errors of the server, because the Helm chart runs it as the process of a pod.
 async fn watch(connect: ConnectArgs) -> Result<(), Failure> {
-    let (client, mut shown) = (connect_to_ring(&connect)?, Ok(String::new()));
+    let client = connect_to_ring(&connect)?;
+    let mut shown = Ok(String::new());
     loop {
         let ring = read_ring(&client).await;
         let current = ring.map(|ring| table(&ring.ingesters)).map_err(|failure| failure.to_string());

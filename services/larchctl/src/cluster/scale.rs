@@ -46,7 +46,8 @@ impl ScaleArgs {
     }
 
     async fn scale(&self) -> Result<String, Failure> {
-        let (mut entries, mut errors) = (vec![self.connect.clone()], Vec::new());
+        let mut entries = vec![self.connect.clone()];
+        let mut errors = Vec::new();
         if self.fallback_addr.is_some() {
             let mut fallback = self.connect.clone();
             fallback.addr.clone_from(&self.fallback_addr);

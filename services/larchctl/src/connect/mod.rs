@@ -139,7 +139,8 @@ impl ConnectArgs {
     /// Picks these flags out of an unfinished command line.
     pub(crate) fn find_in(words: impl IntoIterator<Item = OsString>) -> Option<Self> {
         let command = Self::augment_args(clap::Command::new("larchctl").no_binary_name(true));
-        let (mut words, mut own) = (words.into_iter().filter_map(|word| word.into_string().ok()), Vec::new());
+        let mut words = words.into_iter().filter_map(|word| word.into_string().ok());
+        let mut own = Vec::new();
         while let Some(word) = words.next() {
             let name = word.strip_prefix("--").and_then(|flag| flag.split('=').next()).unwrap_or_default();
             let is_named = |flag: &&clap::Arg| {
@@ -185,7 +186,9 @@ impl ConnectArgs {
     fn settings(&self) -> Settings {
         let Self { addr, tenant, username, password_file, token_file, ca_cert, cert, key, retries, .. } =
             self.clone();
-        let (tls_skip_verify, password, token) = (self.tls_skip_verify.then_some(true), None, None);
+        let tls_skip_verify = self.tls_skip_verify.then_some(true);
+        let password = None;
+        let token = None;
         Settings {
             addr,
             tenant,
@@ -205,8 +208,13 @@ impl ConnectArgs {
 
 impl Settings {
     fn forget_credentials(&mut self) {
-        (self.username, self.password, self.token) = (None, None, None);
-        (self.password_file, self.token_file, self.cert, self.key) = (None, None, None, None);
+        self.username = None;
+        self.password = None;
+        self.token = None;
+        self.password_file = None;
+        self.token_file = None;
+        self.cert = None;
+        self.key = None;
     }
 }
 
@@ -221,8 +229,8 @@ fn read_environment(
     flag: &Option<String>,
     variable: &dyn Fn(&str) -> Option<String>,
 ) -> Result<Vec<Settings>, Failure> {
-    let (mut larch, mut logcli) =
-        (read_variables(LARCH_VARIABLES, variable)?, read_variables(LOGCLI_VARIABLES, variable)?);
+    let mut larch = read_variables(LARCH_VARIABLES, variable)?;
+    let mut logcli = read_variables(LOGCLI_VARIABLES, variable)?;
     // The sets then describe different servers, as during a move.
     if are_different(&larch.addr, &logcli.addr) {
         let unused = if are_same(flag, &logcli.addr) { &mut larch } else { &mut logcli };
@@ -235,7 +243,8 @@ fn read_environment(
         }
         return Ok([larch, logcli].into_iter().chain(default).collect());
     };
-    let (address, others) = (Some(address), [logcli.addr.clone(), larch.addr.clone()]);
+    let address = Some(address);
+    let others = [logcli.addr.clone(), larch.addr.clone()];
     for (set, other) in [&mut larch, &mut logcli].into_iter().zip(others) {
         if are_different(&set.addr, &address) || (set.addr.is_none() && are_same(&other, &address)) {
             set.forget_credentials();

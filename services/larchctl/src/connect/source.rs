@@ -34,7 +34,8 @@ impl SourceArgs {
         default_retries: u32,
         variable: &dyn Fn(&str) -> Option<String>,
     ) -> Result<[Server; 2], Failure> {
-        let (addr, tenant) = (self.source.clone(), self.source_tenant.clone());
+        let addr = self.source.clone();
+        let tenant = self.source_tenant.clone();
         let mut sources = vec![Settings { addr, tenant, retries: target.retries, ..Settings::default() }];
         if let Some(name) = &self.source_profile {
             sources.push(profiles::read_named(name, variable)?);

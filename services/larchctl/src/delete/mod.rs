@@ -87,7 +87,9 @@ impl DeleteCommand {
 
 impl CreateArgs {
     async fn run(self) -> Result<(), Failure> {
-        let (query, range, client) = (parse_log_query(&self.query)?, self.range()?, self.server.connect()?);
+        let query = parse_log_query(&self.query)?;
+        let range = self.range()?;
+        let client = self.server.connect()?;
         // Fails before a long count if the server deletes nothing.
         fetch(&client).await?;
         let lines = preview::show(&client, &query, range).await?;
@@ -167,7 +169,8 @@ impl ListArgs {
 
 impl CancelArgs {
     async fn run(self) -> Result<(), Failure> {
-        let (client, id) = (self.server.connect()?, &self.id);
+        let client = self.server.connect()?;
+        let id = &self.id;
         let force = match (self.processed, self.force) {
             (true, _) => CancelForce::Processed,
             (false, true) => CancelForce::Started,

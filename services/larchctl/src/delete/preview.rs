@@ -67,7 +67,9 @@ pub(super) async fn show(client: &Client, query: &LogExpr, range: Range) -> Resu
 
 async fn count(client: &Client, query: &LogExpr, range: Range) -> Result<Count, Failure> {
     let progress = Progress::new(range.length().nanos().unsigned_abs());
-    let (mut count, mut rest, mut length) = (Count::default(), range, LONGEST_WINDOW);
+    let mut count = Count::default();
+    let mut rest = range;
+    let mut length = LONGEST_WINDOW;
     while rest.length() >= MILLISECOND {
         let millis = rest.length().min(length).nanos() / MILLISECOND.nanos();
         let window = Range { start: rest.end.minus(Span::from_millis(millis)), end: rest.end };

@@ -104,7 +104,8 @@ impl WorkFolder {
     }
 
     pub(super) fn save(&self, checkpoint: &Checkpoint) -> Result<(), Failure> {
-        let (path, new) = (self.path.join(CHECKPOINT), self.path.join("checkpoint.new"));
+        let path = self.path.join(CHECKPOINT);
+        let new = self.path.join("checkpoint.new");
         let write = || {
             let mut file = File::create(&new)?;
             file.write_all(&serde_json::to_vec(checkpoint)?)?;

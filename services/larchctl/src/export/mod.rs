@@ -81,7 +81,8 @@ struct Export<'a> {
 }
 
 pub(crate) fn run(args: &ExportArgs) -> Result<(), Failure> {
-    let (query, range) = (parse_log_query(&args.query)?, args.range.resolve()?);
+    let query = parse_log_query(&args.query)?;
+    let range = args.range.resolve()?;
     let file = args.file.as_path();
     check_target(file, &query)?;
     block_on(async {
@@ -95,7 +96,8 @@ pub(crate) fn run(args: &ExportArgs) -> Result<(), Failure> {
         };
         let checkpoint = match unfinished {
             Some(checkpoint) => {
-                let (rows, range) = (counted(checkpoint.rows(), "line"), checkpoint.range());
+                let rows = counted(checkpoint.rows(), "line");
+                let range = checkpoint.range();
                 note(format_args!("Continuing after {rows} of the range {range}."));
                 checkpoint
             }
@@ -147,7 +149,8 @@ fn load_unfinished(
     args: &ExportArgs,
 ) -> Result<Option<Checkpoint>, Failure> {
     let Some(checkpoint) = folder.load()? else { return Ok(None) };
-    let (old, RangeArgs { from, to, .. }) = (checkpoint.range(), args.range);
+    let old = checkpoint.range();
+    let RangeArgs { from, to, .. } = args.range;
     let has_same_start = from.map_or(old.length() == range.length(), |from| from == old.start);
     let problem = if checkpoint.source != source || !has_same_start || to.is_some_and(|to| to != old.end) {
         "has other arguments"
@@ -176,7 +179,8 @@ async fn cut(client: &Client, query: &LogExpr, range: Range, readers: u8) -> Vec
     }
     let [first, last] = ends;
     let length = Span::from_nanos(last.since(first).nanos() / (i64::from(readers) * PARTS_PER_READER) + 1);
-    let (mut borders, mut border) = (vec![range.start], range.start);
+    let mut borders = vec![range.start];
+    let mut border = range.start;
     while border < range.end {
         let next = if border < first {
             first
@@ -226,7 +230,8 @@ impl Export<'_> {
         let selection =
             Selection { query: self.query.clone(), range: part.range(), direction: Direction::Forward };
         // The first page is saved at once, so that even a run that fails soon makes progress.
-        let (mut reader, mut next_save) = (RowReader::new(&self.client, selection, position), Instant::now());
+        let mut reader = RowReader::new(&self.client, selection, position);
+        let mut next_save = Instant::now();
         while !part.is_read {
             let rows = reader.next(PAGE_ROWS).await?;
             if let Some(last) = rows.last() {
@@ -260,7 +265,8 @@ impl Export<'_> {
     async fn finish(self) -> Result<(), Failure> {
         let mut checkpoint = self.checkpoint.into_inner();
         if is_parquet(self.file) {
-            let (files, mut bytes) = (self.folder.files_path(), checkpoint.bytes());
+            let files = self.folder.files_path();
+            let mut bytes = checkpoint.bytes();
             if checkpoint.rows() == 0 {
                 bytes = PartWriter::new(&self.client, &self.query, &files, 0)
                     .write_empty(checkpoint.range())

@@ -116,7 +116,8 @@ impl<'a> PartWriter<'a> {
 
     /// Writes the next slice, and adds it to the part. The part must be saved before the next call.
     pub(super) async fn advance(&mut self, part: &mut Part) -> Result<(), Failure> {
-        let (whole, mut failures) = (part.range(), 0);
+        let whole = part.range();
+        let mut failures = 0;
         let start = whole.start.max(Timestamp::from_nanos(part.reached));
         // The name follows from the checkpoint, so a file that was written after the checkpoint is replaced.
         let path = self.folder.join(file_name(self.index, part.rows));
@@ -126,8 +127,10 @@ impl<'a> PartWriter<'a> {
             let slice = Range { start, end: start.plus(Span::from_nanos(self.size.nanos)) };
             match self.attempt(slice, &path).await? {
                 Attempt::Written { rows, bytes } => {
-                    (part.rows, part.bytes) = (part.rows + rows, part.bytes + bytes);
-                    (part.reached, part.is_read) = (slice.end.nanos(), slice.end == whole.end);
+                    part.rows = part.rows + rows;
+                    part.bytes = part.bytes + bytes;
+                    part.reached = slice.end.nanos();
+                    part.is_read = slice.end == whole.end;
                     self.size.grow(rows);
                     return Ok(());
                 }
@@ -231,7 +234,8 @@ mod tests {
     fn publishing_replaces_only_an_export_and_only_with_all_files() {
         let root = tempfile::tempdir().unwrap();
         let [folder, target] = ["files", "shop.parquet"].map(|name| root.path().join(name));
-        let (old, own) = (target.join(file_name(1, 0)), target.join("notes.txt"));
+        let old = target.join(file_name(1, 0));
+        let own = target.join("notes.txt");
         for path in [&folder.join(file_name(0, 0)), &old, &own] {
             fs::create_dir_all(path.parent().unwrap()).unwrap();
             fs::write(path, "abc").unwrap();

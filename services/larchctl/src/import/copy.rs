@@ -47,7 +47,8 @@ pub(super) struct Copier {
 impl Copier {
     pub(super) async fn run(self, plan: &Plan) -> Result<Tally, Failure> {
         for day in &plan.days {
-            let (parts, before) = (day.parts(), self.tally.borrow().verified);
+            let parts = day.parts();
+            let before = self.tally.borrow().verified;
             let copies = stream::iter(parts).map(|(selector, hour)| self.copy_hour(selector, hour));
             copies.buffer_unordered(PARALLEL_REQUESTS).try_collect::<()>().await?;
             let lines = self.tally.borrow().verified - before;
@@ -67,7 +68,8 @@ impl Copier {
         self.count(|tally| tally.resumed += done.lines);
         let range = Range { start: Timestamp::from_nanos(done.upto), ..hour };
         let selection = Selection { query: selector.clone(), range, direction: Direction::Forward };
-        let (mut slices, mut lines) = (Slices::new(&self.source.client, selection), done.lines);
+        let mut slices = Slices::new(&self.source.client, selection);
+        let mut lines = done.lines;
         let record_failure = |slice| self.journal.borrow().record_failure(&nothing.selector, slice);
         while !slices.is_finished() {
             let unread = slices.remaining();
@@ -99,10 +101,12 @@ impl Copier {
 
     /// Reads until the time advances. The rows of one nanosecond may come stream by stream.
     async fn read_slice(&self, slices: &mut Slices) -> Result<Vec<Row>, Failure> {
-        let (before, mut rows) = (slices.remaining(), Vec::new());
+        let before = slices.remaining();
+        let mut rows = Vec::new();
         while slices.remaining() == before {
             if rows.len() > MAX_SLICE_ROWS {
-                let (lines, time) = (counted(MAX_SLICE_ROWS as u64, "line"), format_time(before.start));
+                let lines = counted(MAX_SLICE_ROWS as u64, "line");
+                let time = format_time(before.start);
                 return Err(Failure::Problems(format!(
                     "Loki: more than {lines} share the time {time}, which is too many to copy"
                 )));
@@ -117,7 +121,8 @@ impl Copier {
     ///
     /// Returns the number of rows that it skips because they are expired or deleted.
     async fn copy_slice(&self, selector: &LogExpr, slice: Range, rows: Vec<Row>) -> Result<usize, Failure> {
-        let (read, mut rows) = (rows.len(), hash_rows(rows));
+        let read = rows.len();
+        let mut rows = hash_rows(rows);
         self.count(|tally| tally.internal += (read - rows.len()) as u64);
         let mut known = HashSet::new();
         rows.retain(|row| known.insert(row.hash));
@@ -175,7 +180,8 @@ impl Copier {
         expected: &Expected,
         stored: &mut HashMap<u128, HashSet<u128>>,
     ) -> Result<u64, Failure> {
-        let (mut extra, mut cursor) = (0, None::<String>);
+        let mut extra = 0;
+        let mut cursor = None::<String>;
         // A page with as many rows as the slice has a size that fits in memory.
         let limit = Some((expected.counts.len() + 1).clamp(FIRST_PAGE_ROWS, PAGE_ROWS) as u64);
         let query = Query { limit, direction: Some(Direction::Forward), ..Query::new(selector.to_string()) };
@@ -209,7 +215,8 @@ impl Copier {
 
     /// Returns the first refusal of lines that exceed a limit. Larch stores the other lines of such an import.
     async fn import(&self, rows: &[HashedRow]) -> Result<Option<String>, Failure> {
-        let (mut batch, mut refusal) = (Batch::default(), None);
+        let mut batch = Batch::default();
+        let mut refusal = None;
         for (index, HashedRow { row, .. }) in rows.iter().enumerate() {
             batch.add(&row.labels, row.timestamp, row.line.as_bytes(), &row.metadata);
             if batch.is_full() || index + 1 == rows.len() {
@@ -268,7 +275,8 @@ impl Copier {
             None => self.count(|tally| tally.refused_counts += 1),
             Some(count) if count != lines => {
                 self.count(|tally| tally.differing_counts += 1);
-                let ([start, end], count) = ([hour.start, hour.end].map(format_time), counted(count, "line"));
+                let [start, end] = [hour.start, hour.end].map(format_time);
+                let count = counted(count, "line");
                 self.progress.note(format_args!(
                     "Loki counts {count} of {selector} from {start} to {end}, but returned {lines}"
                 ));

@@ -84,7 +84,8 @@ impl Journal {
 
     /// Returns `false` if the file has another header.
     fn load(&mut self, header: &str) -> io::Result<bool> {
-        let (mut reader, mut line) = (BufReader::new(&self.file), Vec::new());
+        let mut reader = BufReader::new(&self.file);
+        let mut line = Vec::new();
         if reader.read_until(b'\n', &mut line)? == 0 {
             return self.append(header).map(|()| true);
         }

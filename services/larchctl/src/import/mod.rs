@@ -82,7 +82,8 @@ impl LokiArgs {
     async fn import(self) -> Result<(), Failure> {
         let range = past_milliseconds(self.range.resolve()?)?;
         let [source, target] = self.source.resolve(&self.target, RETRIES)?;
-        let (source, target) = (Peer::new(Side::Loki, source)?, Peer::new(Side::Larch, target)?);
+        let source = Peer::new(Side::Loki, source)?;
+        let target = Peer::new(Side::Larch, target)?;
         let limits = TargetLimits::read(&target).await?;
         limits.check_distinct(&source, &target).await?;
         if !self.verify {

@@ -61,7 +61,8 @@ impl Peer {
         progress: &Progress,
         mut request: impl AsyncFnMut() -> Result<T, E>,
     ) -> Result<T, Failure> {
-        let (mut retries, mut pause) = (0, FIRST_PAUSE);
+        let mut retries = 0;
+        let mut pause = FIRST_PAUSE;
         loop {
             while self.paused_until.get() > Instant::now() {
                 sleep_until(self.paused_until.get()).await;
@@ -80,7 +81,8 @@ impl Peer {
                 progress.note(format_args!("{:?}: {error}; next try in {} s", self.side, pause.as_secs()));
             }
             self.paused_until.set(self.paused_until.get().max(Instant::now() + pause));
-            (retries, pause) = (retries + 1, (pause * 2).min(LONGEST_PAUSE));
+            retries = retries + 1;
+            pause = (pause * 2).min(LONGEST_PAUSE);
         }
     }
 

@@ -50,7 +50,8 @@ impl Plan {
 
 impl DayPlan {
     async fn make(source: &Peer, progress: &Progress, range: Range) -> Result<Self, Failure> {
-        let (client, times) = (&source.client, range.parameters());
+        let client = &source.client;
+        let times = range.parameters();
         let names = source.ask(progress, async || client.labels(&times).await?.decode()).await?;
         let mut day = Self { range, selectors: Vec::new(), bytes: Some(0) };
         for selector in cover(names.items) {

@@ -30,7 +30,9 @@ impl Predictor {
     /// Removes the rows that rules drop. Gives the others their stored form and their comparable hash.
     pub(super) fn predict(&self, selector: &LogExpr, rows: &mut Vec<HashedRow>) -> Expected {
         let mut run = self.0.as_ref().map(|rules| RuleRun::new(rules, "", &|| false));
-        let (mut expected, mut distinct, mut names) = (Expected::default(), HashSet::new(), BTreeSet::new());
+        let mut expected = Expected::default();
+        let mut distinct = HashSet::new();
+        let mut names = BTreeSet::new();
         rows.retain_mut(|hashed| {
             match run.as_mut().map(|run| effect_on(run, &hashed.row)) {
                 Some(Ok(Effect::Dropped { .. })) => return false,
@@ -41,7 +43,8 @@ impl Predictor {
                     if selector.matchers.iter().any(is_lost) {
                         names.extend(row.labels.keys().next().cloned());
                     }
-                    (hashed.hash, hashed.stored) = (hash_row(&row), Some(row));
+                    hashed.hash = hash_row(&row);
+                    hashed.stored = Some(row);
                 }
                 // After an error, the row is imported, and Larch says why it refuses it.
                 Some(Ok(Effect::None) | Err(_)) | None => {}

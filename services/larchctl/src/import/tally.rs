@@ -30,7 +30,8 @@ impl Tally {
     pub(super) fn report(&self, only_compares: bool) -> String {
         let mut report = format!("Verified {}", counted(self.verified, "line"));
         if !only_compares {
-            let (copied, present) = (grouped(self.copied), grouped(self.verified - self.copied));
+            let copied = grouped(self.copied);
+            let present = grouped(self.verified - self.copied);
             report.push_str(&format!(": {copied} copied, {present} in Larch already"));
         }
         report.push('.');

@@ -70,7 +70,8 @@ impl TargetLimits {
     }
 
     pub(super) fn retention(&self) -> Result<Retention, Failure> {
-        let (retention_period, retention_stream) = (self.retention_period, self.retention_stream.clone());
+        let retention_period = self.retention_period;
+        let retention_stream = self.retention_stream.clone();
         let limits = LimitsSettings { retention_period, retention_stream, ..LimitsSettings::default() };
         Retention::new(&limits).map_err(|error| Failure::Server(format!("Larch: {error}")))
     }

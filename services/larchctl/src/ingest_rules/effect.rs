@@ -35,7 +35,8 @@ pub(crate) fn effect_on(run: &mut RuleRun<'_>, row: &Row) -> Result<Effect, Rule
         Verdict::Change(changed) => changed,
     };
     by |= changed.by;
-    let (mut new, text) = (row.clone(), |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned());
+    let mut new = row.clone();
+    let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     if let Some(line) = &changed.line {
         new.line = text(line);
     }

@@ -82,7 +82,8 @@ impl IngestRulesCommand {
         let Self::Test(args) = self;
         let (tenant, limits) = file::read_limits(&args.rules, args.connect.resolve(0)?.options.tenant)?;
         let rules = IngestRules::new(&limits).map_err(|error| Failure::input(&args.rules, error))?;
-        let (run, out) = (RuleRun::new(&rules, &tenant, &|| false), Out::new(args.color));
+        let run = RuleRun::new(&rules, &tenant, &|| false);
+        let out = Out::new(args.color);
         let mut report =
             Report { run, out, to_show: args.show, lines: 0, dropped: 0, changed: 0, refused: 0 };
         match (&args.query, args.files.as_slice()) {
@@ -96,7 +97,8 @@ impl IngestRulesCommand {
 
 impl TestArgs {
     fn read_file(&self, path: &Path, report: &mut Report<'_>) -> Result<(), Failure> {
-        let (mut input, labels) = (open_input(path)?, Arc::new(LabelSet::from_iter(self.labels.clone())));
+        let mut input = open_input(path)?;
+        let labels = Arc::new(LabelSet::from_iter(self.labels.clone()));
         let mut timestamp = now();
         loop {
             let mut bytes = Vec::new();
@@ -107,13 +109,16 @@ impl TestArgs {
             // With one time, sampling would keep all equal lines or none.
             timestamp = timestamp.plus(Span::from_nanos(1));
             let line = String::from_utf8_lossy(&bytes).trim_end_matches(['\r', '\n']).to_owned();
-            let (labels, metadata, parsed) = (Arc::clone(&labels), LabelSet::new(), LabelSet::new());
+            let labels = Arc::clone(&labels);
+            let metadata = LabelSet::new();
+            let parsed = LabelSet::new();
             report.add(&Row { timestamp, labels, metadata, parsed, line, cursor: None })?;
         }
     }
 
     async fn read_stored(&self, query: &str, report: &mut Report<'_>) -> Result<(), Failure> {
-        let (query, range) = (parse_log_query(query)?, self.range.resolve()?);
+        let query = parse_log_query(query)?;
+        let range = self.range.resolve()?;
         let selection = Selection { query, range, direction: Direction::Backward };
         let mut reader = RowReader::new(&self.connect.connect()?, selection, None).with_limit(self.limit);
         let mut left = self.limit;
@@ -166,7 +171,8 @@ impl Report<'_> {
     fn finish(mut self) -> Result<(), Failure> {
         let mut table = Table::new(&["rule", "action", "lines", "bytes"]);
         for (rule, count) in self.run.counts() {
-            let (name, action) = (Cell::text(&rule.name), Cell::text(rule.action.as_str()));
+            let name = Cell::text(&rule.name);
+            let action = Cell::text(rule.action.as_str());
             table.add(vec![name, action, Cell::count(count.lines), Cell::bytes(count.bytes)]);
         }
         let Self { lines, dropped, changed, refused, .. } = self;

@@ -69,7 +69,8 @@ impl Listing {
 
     /// Removes the entries that fit into one answer, and returns its text.
     pub(super) fn take_page(&mut self, limit: usize) -> String {
-        let (mut block, mut previous_labels) = (String::new(), None);
+        let mut block = String::new();
+        let mut previous_labels = None;
         for count in 0..limit {
             let Some(mut entry) = self.entries.front().cloned() else { break };
             let labels = entry.get("labels").cloned();
@@ -157,9 +158,12 @@ pub(super) fn cut(text: &str, max_bytes: usize) -> String {
 pub(super) fn cut_labels<'a>(
     labels: impl IntoIterator<Item = (&'a String, &'a String)>,
 ) -> Map<String, Value> {
-    let (mut labels, mut members, mut bytes) = (labels.into_iter(), Map::new(), 0);
+    let mut labels = labels.into_iter();
+    let mut members = Map::new();
+    let mut bytes = 0;
     while let Some((name, value)) = labels.next() {
-        let (name, value) = (cut(name, VALUE_BYTES), cut(value, VALUE_BYTES));
+        let name = cut(name, VALUE_BYTES);
+        let value = cut(value, VALUE_BYTES);
         bytes += encode(&json!([name, value])).len();
         if bytes > LABELS_BYTES {
             members.insert("…".to_owned(), format!("{} more", 1 + labels.count()).into());
@@ -181,7 +185,8 @@ pub(super) fn describe_range(range: Range) -> String {
 
 /// JSON on one line. The wildcard `<_>` stays readable, so that agents can copy patterns.
 fn encode(entry: &Value) -> String {
-    let (json, mut line) = (entry.to_string(), String::new());
+    let json = entry.to_string();
+    let mut line = String::new();
     for (index, character) in json.char_indices() {
         if needs_escape(character) && !json[index..].starts_with("<_>") {
             for unit in character.encode_utf16(&mut [0; 2]) {

@@ -29,7 +29,8 @@ impl Arguments {
         });
         for (name, value) in &values {
             if !tool.arguments().contains(&name.as_str()) {
-                let (tool, known) = (tool.name(), tool.arguments().join(", "));
+                let known = tool.arguments().join(", ");
+                let tool = tool.name();
                 return Err(ToolError::Refused(format!(
                     "`{tool}` has no argument `{name:.40}`, only: {known}."
                 )));
@@ -100,7 +101,8 @@ impl Arguments {
 
     /// Rounds outwards to milliseconds, the unit of durations in Loki's queries.
     pub(super) fn range(&self) -> Result<Range, ToolError> {
-        let (since, from) = (self.duration("since")?, self.parse("from", parse_time)?);
+        let since = self.duration("since")?;
+        let from = self.parse("from", parse_time)?;
         if since.is_some() && from.is_some() {
             return Err(ToolError::Refused("Pass `since` or `from`, not both.".to_owned()));
         }

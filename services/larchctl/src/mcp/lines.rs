@@ -44,7 +44,8 @@ struct Found {
 impl Search {
     /// Also returns a listing without entries.
     pub(super) fn new(arguments: &Arguments) -> Result<(Self, Listing), ToolError> {
-        let (query, range) = (arguments.query()?, arguments.range()?);
+        let query = arguments.query()?;
+        let range = arguments.range()?;
         let order = arguments.text("order")?.unwrap_or("newest");
         let direction = match order {
             "newest" => Direction::Backward,
@@ -68,7 +69,8 @@ impl Search {
         listing: &mut Listing,
         wanted: usize,
     ) -> Result<(), ToolError> {
-        let (range, mut found) = (self.remaining(), Found::default());
+        let range = self.remaining();
+        let mut found = Found::default();
         // Without filters, the server scans only the lines that it returns.
         let has_filters = !self.selection.query.pipeline.is_empty();
         let bytes = if has_filters { backend.measure(&self.selection.query, range).await? } else { 0 };
@@ -99,7 +101,8 @@ impl Search {
     ) -> Result<(), ToolError> {
         // Leaves time for the last window.
         let pause_at = now().plus(Span::from_nanos(backend.timeout.nanos() / 2));
-        let (mut budget, mut length) = (backend.max_scan.as_u64(), self.remaining().length());
+        let mut budget = backend.max_scan.as_u64();
+        let mut length = self.remaining().length();
         while found.rows.len() < wanted
             && !self.remaining().is_empty()
             && budget > backend.max_scan.as_u64() / 4

@@ -56,7 +56,9 @@ mod tests {
 
     #[tokio::test]
     async fn forgets_the_oldest_values_and_never_reuses_an_id() {
-        let (memory, mut ids, mut found) = (Memory::new('a', 25), Vec::new(), Vec::new());
+        let memory = Memory::new('a', 25);
+        let mut ids = Vec::new();
+        let mut found = Vec::new();
         for value in 0..4 {
             ids.push(memory.insert(value, 10).await);
         }

@@ -35,7 +35,8 @@ const NANOSECOND: Span = Span::from_nanos(1);
 
 pub(super) async fn services(backend: &Backend, arguments: &Arguments) -> Result<Listing, ToolError> {
     let label = arguments.label("label")?.unwrap_or_else(|| "service_name".to_owned());
-    let (client, range) = (&backend.client, arguments.range()?);
+    let client = &backend.client;
+    let range = arguments.range()?;
     let names = client.labels(&range.parameters()).await?.decode()?.items;
     let mut values = client.label_values(&label, &range.parameters()).await?.decode()?.items;
     let sizes = read_sizes(client, &label, range).await?;
@@ -55,7 +56,9 @@ pub(super) async fn services(backend: &Backend, arguments: &Arguments) -> Result
 }
 
 pub(super) async fn fields(backend: &Backend, arguments: &Arguments) -> Result<Listing, ToolError> {
-    let (query, range, names) = (arguments.query()?, arguments.range()?, arguments.labels("names")?);
+    let query = arguments.query()?;
+    let range = arguments.range()?;
+    let names = arguments.labels("names")?;
     let bytes = backend.measure(&query, range).await?;
     let reason = if backend.allows(bytes) {
         let limit = Some(if names.is_empty() { FEW_VALUES } else { MANY_VALUES });
@@ -86,7 +89,9 @@ pub(super) async fn fields(backend: &Backend, arguments: &Arguments) -> Result<L
 }
 
 pub(super) async fn count(backend: &Backend, arguments: &Arguments) -> Result<Listing, ToolError> {
-    let (query, by, step) = (arguments.query()?, arguments.labels("by")?, arguments.duration("step")?);
+    let query = arguments.query()?;
+    let by = arguments.labels("by")?;
+    let step = arguments.duration("step")?;
     let mut range = arguments.range()?;
     if let Some(step) = step {
         if step.nanos() % Span::from_secs(1).nanos() != 0 || range.length().nanos() / step.nanos() > MAX_STEPS
@@ -136,7 +141,8 @@ pub(super) async fn count(backend: &Backend, arguments: &Arguments) -> Result<Li
 }
 
 pub(super) async fn patterns(backend: &Backend, arguments: &Arguments) -> Result<Listing, ToolError> {
-    let (query, range) = (arguments.query()?, arguments.range()?);
+    let query = arguments.query()?;
+    let range = arguments.range()?;
     if !query.pipeline.is_empty() {
         return Err(invalid("query", "patterns take only a selector, so remove all after its `}`"));
     }
@@ -153,7 +159,8 @@ pub(super) async fn patterns(backend: &Backend, arguments: &Arguments) -> Result
         patterns => patterns?,
     };
     let entries = patterns.iter().map(|pattern| {
-        let (text, level) = (cut(&pattern.text, 2 * LINE_BYTES), cut(&pattern.level, VALUE_BYTES));
+        let text = cut(&pattern.text, 2 * LINE_BYTES);
+        let level = cut(&pattern.level, VALUE_BYTES);
         json!({"lines": pattern.rows(), "level": level, "pattern": text})
     });
     let title = format!("Patterns {}, the most frequent first. Rare lines have none.", describe_range(range));

@@ -31,7 +31,8 @@ impl Batch {
         line: &[u8],
         metadata: &LabelSet,
     ) {
-        let (mut time, mut entry) = (Vec::new(), Vec::with_capacity(line.len() + 32));
+        let mut time = Vec::new();
+        let mut entry = Vec::with_capacity(line.len() + 32);
         int64::encode(1, &timestamp.nanos().div_euclid(NANOS_PER_SECOND), &mut time);
         int64::encode(2, &timestamp.nanos().rem_euclid(NANOS_PER_SECOND), &mut time);
         bytes::encode(1, &time, &mut entry);

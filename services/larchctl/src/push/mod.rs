@@ -147,7 +147,8 @@ async fn send_all(
             Either::Right((Some(entry), _)) => entry,
             _ => return Ok(totals),
         };
-        let (mut batch, deadline) = (Batch::default(), Instant::now() + MAX_DELAY);
+        let mut batch = Batch::default();
+        let deadline = Instant::now() + MAX_DELAY;
         loop {
             batch.add(&entry.labels, entry.timestamp, &entry.line, &entry.metadata);
             if batch.is_full() || Instant::now() >= deadline {
@@ -171,13 +172,15 @@ async fn send_all(
 /// Ends early if the receiver is gone, and nobody reads the copy.
 fn read_all(args: &PushArgs, sender: &Sender<Entry>) -> Result<(), Failure> {
     let max_bytes = if args.exported { MAX_RECORD_BYTES } else { args.max_line_size.as_u64().max(1) };
-    let (mut last_time, mut tees) = (Timestamp::MIN, args.tee);
+    let mut last_time = Timestamp::MIN;
+    let mut tees = args.tee;
     for file in &args.files {
         let mut labels = LabelSet::from_iter(args.labels.clone());
         if !args.exported && file != Path::new("-") {
             labels.entry("filename".to_owned()).or_insert_with(|| file.display().to_string());
         }
-        let (labels, mut input) = (Arc::new(labels), open_input(file)?);
+        let labels = Arc::new(labels);
+        let mut input = open_input(file)?;
         for number in 1_u64.. {
             let failed =
                 |problem: &dyn std::fmt::Display| Failure::input(file, format!("line {number}: {problem}"));
@@ -221,7 +224,8 @@ fn read_line(input: &mut impl BufRead, max_bytes: u64) -> std::io::Result<Option
 
 fn exported_entry(text: &[u8], added_labels: &LabelSet) -> Result<Entry, String> {
     let record: Record<'_> = serde_json::from_slice(text).map_err(|error| error.to_string())?;
-    let (mut labels, mut metadata) = (record.labels.into_owned(), record.metadata.into_owned());
+    let mut labels = record.labels.into_owned();
+    let mut metadata = record.metadata.into_owned();
     labels.extend(added_labels.clone());
     // The server detects it again. As pushed metadata, it would make the row differ from its original.
     metadata.remove("detected_level");

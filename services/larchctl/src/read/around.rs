@@ -124,7 +124,8 @@ impl Around {
             self.unplaced += 1;
             return self.add_alone(matched);
         };
-        let (stream, extra) = (Arc::clone(&stored.labels), before.len().saturating_sub(self.before));
+        let stream = Arc::clone(&stored.labels);
+        let extra = before.len().saturating_sub(self.before);
         let mut rows = Vec::from_iter(before.into_iter().chain([stored.clone()]).chain(after));
         let overlap = self.last_rows.get(&stream).and_then(|last| rows.iter().position(|row| row == last));
         self.last_rows.extend(rows.last().map(|last| (Arc::clone(&stream), last.clone())));
@@ -155,7 +156,8 @@ impl Around {
     /// Splits off the neighbours that may turn out to be matches, as far as they fit in memory. `reached` is the time of the
     /// last known match.
     fn take_undecided(&mut self, reached: Timestamp) -> Vec<Group> {
-        let (mut undecided, mut room) = (Vec::new(), ROWS_AT_ONCE);
+        let mut undecided = Vec::new();
+        let mut room = ROWS_AT_ONCE;
         for (place, Group { stream, is_sequel, rows }) in self.groups.iter_mut().enumerate() {
             let last_decided = rows.iter().rposition(|(row, role)| role.is_some() || row.timestamp < reached);
             let start = last_decided.map_or(0, |last| last + 1);

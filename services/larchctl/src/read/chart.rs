@@ -29,8 +29,8 @@ const MIN_WIDTH: usize = 40;
 
 /// All series have the same scale, so that they can be compared.
 pub(super) fn draw(out: &mut Out, matrix: &[Series], range: Range) -> Result<(), Failure> {
-    let (width, height) =
-        (out.width().saturating_sub(AXIS + 3).max(MIN_WIDTH), (LINES / matrix.len()).clamp(1, MAX_HEIGHT));
+    let width = out.width().saturating_sub(AXIS + 3).max(MIN_WIDTH);
+    let height = (LINES / matrix.len()).clamp(1, MAX_HEIGHT);
     let points = || matrix.iter().flat_map(|series| &series.points);
     let (low, high) = extremes(points().filter_map(value).chain([0.0]));
     let gaps = matrix

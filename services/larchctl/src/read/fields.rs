@@ -56,7 +56,8 @@ pub(crate) struct PatternsArgs {
 }
 
 pub(crate) fn fields(args: &FieldsArgs) -> Result<(), Failure> {
-    let (text, range) = (parse_log_query(&args.query)?.to_string(), args.range.resolve()?);
+    let text = parse_log_query(&args.query)?.to_string();
+    let range = args.range.resolve()?;
     let limit = args.limit.or(args.names.is_empty().then_some(VALUES_IN_OVERVIEW));
     let query = FieldQuery { text, names: args.names.clone(), limit, ..FieldQuery::default() };
     block_on(async {
@@ -77,7 +78,8 @@ pub(crate) fn fields(args: &FieldsArgs) -> Result<(), Failure> {
 }
 
 pub(crate) fn patterns(args: &PatternsArgs) -> Result<(), Failure> {
-    let (selector, range) = (parse_selector(&args.selector)?, args.range.resolve()?);
+    let selector = parse_selector(&args.selector)?;
+    let range = args.range.resolve()?;
     block_on(async {
         let patterns = args.connect.connect()?.patterns(&selector, &range.parameters()).await?;
         if patterns.is_empty() {
@@ -122,7 +124,8 @@ fn overview(data: &TopFields) -> Table {
 }
 
 fn values_cell(field: &TopField) -> Cell {
-    let (mut texts, mut values) = (Vec::new(), Vec::new());
+    let mut texts = Vec::new();
+    let mut values = Vec::new();
     for top in &field.values {
         texts.push(format!(
             "{} ({})",

@@ -53,8 +53,8 @@ pub(crate) fn labels(args: &LabelsArgs) -> Result<(), Failure> {
             "a selector needs its flag: larchctl labels [NAME] --selector '{app=\"shop\"}'".to_owned(),
         ));
     }
-    let (selector, range) =
-        (args.selector.as_deref().map(parse_selector).transpose()?, args.range.resolve()?);
+    let selector = args.selector.as_deref().map(parse_selector).transpose()?;
+    let range = args.range.resolve()?;
     block_on(async {
         let client = args.connect.connect()?;
         let list = client

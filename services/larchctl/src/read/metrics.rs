@@ -11,7 +11,8 @@ use crate::terminal::{Cell, Format, Out, OutputArgs, Table, note};
 use crate::times::{Range, format_time, format_utc};
 
 pub(super) fn print_result(result: &QueryResult, output: OutputArgs, range: Range) -> Result<(), Failure> {
-    let (mut out, no_labels) = (Out::new(output.color), LabelSet::new());
+    let mut out = Out::new(output.color);
+    let no_labels = LabelSet::new();
     let points: Vec<(&LabelSet, &Point)> = match result {
         QueryResult::Matrix(matrix)
             if !matrix.is_empty() && out.is_terminal && output.format == Format::Text =>

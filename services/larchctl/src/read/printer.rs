@@ -126,7 +126,8 @@ impl RowPrinter {
         found.sort_by_key(|range| range.start);
         let mut done = 0;
         for range in found.into_iter().filter(|range| !range.is_empty()) {
-            let (start, end) = (range.start.max(done), range.end.max(done));
+            let start = range.start.max(done);
+            let end = range.end.max(done);
             text.push_str(&paint(&line[done..start]));
             text.push_str(&self.out.paint(Style::MATCH, &line[start..end]));
             done = end;

@@ -76,7 +76,8 @@ pub(crate) fn run(args: &QueryArgs) -> Result<(), Failure> {
             "to follow new lines, use `larchctl tail` with the same query".to_owned(),
         ));
     }
-    let (query, range) = (parse_query(&args.query)?, args.range.resolve()?);
+    let query = parse_query(&args.query)?;
+    let range = args.range.resolve()?;
     let has_line_flags =
         args.limit.is_some() || args.forward || args.reverse || args.around.start().is_some();
     match query {
@@ -126,7 +127,8 @@ async fn print_lines(args: &QueryArgs, query: LogExpr, range: Range) -> Result<(
     if lines.count == 0 && !args.print.quiet {
         note(format_args!("No lines match {range}."));
     } else if has_more && !args.print.quiet {
-        let (end, shown) = (if args.forward { "oldest" } else { "newest" }, counted(limit as u64, "line"));
+        let end = if args.forward { "oldest" } else { "newest" };
+        let shown = counted(limit as u64, "line");
         note(format_args!("More lines match than the {end} {shown}. --limit 0 prints all."));
     }
     check_complete(&lines.warnings)
@@ -152,7 +154,9 @@ impl Lines {
     /// Prints the newest rows, and the oldest of them first. Returns whether older ones exist.
     async fn newest(&mut self, range: Range, limit: usize) -> Result<bool, Failure> {
         let mut reader = self.reader(range, Direction::Backward, limit);
-        let (mut oldest, mut missing, mut has_more) = (Vec::<Row>::new(), limit, false);
+        let mut oldest = Vec::<Row>::new();
+        let mut missing = limit;
+        let mut has_more = false;
         // Rows from this time on did not fit into memory, and are read again.
         let mut forgotten: Option<Timestamp> = None;
         while !has_more && !reader.is_finished() {

@@ -59,7 +59,8 @@ pub(crate) struct VolumeArgs {
 }
 
 pub(crate) fn stats(args: &StatsArgs) -> Result<(), Failure> {
-    let (selector, range) = (parse_selector(&args.selector)?, args.range.resolve()?);
+    let selector = parse_selector(&args.selector)?;
+    let range = args.range.resolve()?;
     block_on(async {
         let stats = args.connect.connect()?.stats(&selector, &range.parameters()).await?.decode()?;
         let mut table = Table::new(&["streams", "chunks", "lines", "bytes"]);
@@ -74,7 +75,8 @@ pub(crate) fn stats(args: &StatsArgs) -> Result<(), Failure> {
 }
 
 pub(crate) fn volume(args: &VolumeArgs) -> Result<(), Failure> {
-    let (selector, range) = (parse_selector(&args.selector)?, args.range.resolve()?);
+    let selector = parse_selector(&args.selector)?;
+    let range = args.range.resolve()?;
     let step = args.step.map(|step| step.as_secs_f64().to_string());
     let query = VolumeQuery { selector, by: args.by.clone(), limit: Some(args.limit), step };
     block_on(async {

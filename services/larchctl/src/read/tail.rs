@@ -81,7 +81,8 @@ struct Follower {
 pub(crate) fn run(args: &TailArgs) -> Result<(), Failure> {
     let query = parse_log_query(&args.query)?;
     block_on(async {
-        let (printer, begun) = (RowPrinter::new(&args.print, &query), now());
+        let printer = RowPrinter::new(&args.print, &query);
+        let begun = now();
         let floor = begun.minus(args.since.unwrap_or(DEFAULT_SINCE));
         let client = args.connect.connect()?;
         let mut follower = Follower {
@@ -118,7 +119,8 @@ impl Follower {
     }
 
     async fn reconnect(&mut self, mut failure: Failure) -> Result<Tail, Failure> {
-        let (begun, mut pause) = (Instant::now(), MIN_PAUSE);
+        let begun = Instant::now();
+        let mut pause = MIN_PAUSE;
         while let Failure::Server(reason) = &failure
             && begun.elapsed() < MAX_OUTAGE
         {
@@ -176,7 +178,8 @@ impl Follower {
         );
         let lost = times.iter().filter(|time| **time < self.floor).count();
         if lost > 0 {
-            let (lost, floor) = (counted(lost as u64, "line"), format_time(self.floor));
+            let lost = counted(lost as u64, "line");
+            let floor = format_time(self.floor);
             note(format_args!(
                 "At least {lost} from before {floor} stay missing. `larchctl query` finds them."
             ));

@@ -82,7 +82,9 @@ impl RowReader {
                 (Source::Slices(Box::new(Slices::new(client, selection.clone()))), *rows)
             }
         };
-        let (client, buffer, warnings) = (client.clone(), VecDeque::new(), BTreeSet::new());
+        let client = client.clone();
+        let buffer = VecDeque::new();
+        let warnings = BTreeSet::new();
         Self {
             client,
             selection,

@@ -94,7 +94,8 @@ impl Slices {
             if self.is_finished() {
                 return Ok(Vec::new());
             }
-            let (slice, query) = (self.slice(self.length), self.selection.query.clone());
+            let slice = self.slice(self.length);
+            let query = self.selection.query.clone();
             let problem = match self.read(&query, slice, self.limit(wanted)).await {
                 Ok(attempt) if attempt.is_full() => {
                     // Short lines raise the limit, and the slice may fit then.
@@ -158,7 +159,8 @@ impl Slices {
 
     /// Reads one stream of the next nanosecond, with a limit as high as it needs.
     async fn next_stream(&mut self) -> Result<Vec<Row>, SliceError> {
-        let (slice, mut limit) = (self.slice(NANOSECOND), PAGE_ROWS);
+        let slice = self.slice(NANOSECOND);
+        let mut limit = PAGE_ROWS;
         let Some(query) = self.streams.front().cloned() else { return Ok(Vec::new()) };
         let mut warnings = 0;
         loop {
@@ -288,7 +290,8 @@ impl Attempt {
 
 impl SliceError {
     pub(crate) fn warned(slice: Range, warnings: &[String]) -> Self {
-        let ([start, end], warnings) = ([slice.start, slice.end].map(format_utc), warnings.join("; "));
+        let [start, end] = [slice.start, slice.end].map(format_utc);
+        let warnings = warnings.join("; ");
         Self::Incomplete(format!(
             "the lines from {start} to {end} may be incomplete, because the server warns: {warnings}"
         ))

@@ -53,7 +53,8 @@ pub(super) fn read_rules(paths: &[PathBuf]) -> Result<RuleNamespaces, Failure> {
 
 /// Returns the named files, and those of one kind in the named folders, each once. A folder without any is an error.
 pub(super) fn find_files(paths: &[PathBuf], kind: FileKind) -> Result<Vec<PathBuf>, Failure> {
-    let (mut files, mut seen) = (Vec::new(), BTreeSet::new());
+    let mut files = Vec::new();
+    let mut seen = BTreeSet::new();
     for path in paths {
         let mut found = Vec::new();
         if path.is_dir() {

@@ -86,7 +86,8 @@ impl DiffArgs {
 
 impl SyncArgs {
     pub(super) async fn run(self) -> Result<(), Failure> {
-        let (wanted, client) = (self.files.read()?, self.server.connect()?);
+        let wanted = self.files.read()?;
+        let client = self.server.connect()?;
         let changes = self.files.plan(&wanted, &client).await?;
         if changes.is_empty() {
             note("The server already has these rules.");

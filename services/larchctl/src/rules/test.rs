@@ -38,7 +38,8 @@ pub(crate) struct TestArgs {
 impl TestArgs {
     pub(super) fn run(self) -> Result<(), Failure> {
         let mut out = Out::new(self.color);
-        let (mut passed, mut failed) = (0, 0);
+        let mut passed = 0;
+        let mut failed = 0;
         for path in find_files(&self.paths, FileKind::Tests)? {
             let file = TestFile::read(&path.display().to_string(), &read_text(&path)?);
             let file = file.map_err(|error| Failure::Usage(error.to_string()))?;

@@ -32,7 +32,8 @@ pub(super) async fn save(body: Body, path: &Path) -> Result<u64, Failure> {
 /// Writes and syncs a file, and returns its size. Only a result that breaks off gives [`Failure::Server`].
 pub(crate) async fn write_body(mut body: Body, path: &Path) -> Result<u64, Failure> {
     let failed = |error| Failure::write(path, error);
-    let (mut file, mut bytes) = (File::create(path).map_err(failed)?, 0);
+    let mut file = File::create(path).map_err(failed)?;
+    let mut bytes = 0;
     while let Some(piece) = next_piece(&mut body).await? {
         file.write_all(&piece).map_err(failed)?;
         bytes += piece.len() as u64;

@@ -38,7 +38,8 @@ pub(super) fn statement_failure(error: ClientError, source: Source<'_>) -> Failu
 fn locate(error: &str, Source { text, before }: Source<'_>) -> Option<String> {
     let (place, problem) = error.strip_prefix("line ")?.split_once(": ")?;
     let (line, column) = place.split_once(", column ")?;
-    let (line, mut column) = (line.parse::<usize>().ok()?, column.parse::<usize>().ok()?);
+    let line = line.parse::<usize>().ok()?;
+    let mut column = column.parse::<usize>().ok()?;
     if line == 1 {
         column =
             column.saturating_add(before.chars().rev().take_while(|character| *character != '\n').count());

@@ -69,7 +69,8 @@ pub(crate) fn run(SqlArgs { statement, file, runner }: &SqlArgs) -> Result<(), F
 }
 
 fn read_script(path: &Path) -> Result<String, Failure> {
-    let (mut input, mut bytes) = (open_input(path)?.take(MAX_SCRIPT_BYTES + 1), Vec::new());
+    let mut input = open_input(path)?.take(MAX_SCRIPT_BYTES + 1);
+    let mut bytes = Vec::new();
     input.read_to_end(&mut bytes).map_err(|error| Failure::input(path, error))?;
     if input.limit() == 0 {
         return Err(Failure::input(path, "the statements exceed 1 MiB: run them in several calls"));

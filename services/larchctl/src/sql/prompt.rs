@@ -29,7 +29,8 @@ struct Prompt {
 
 pub(super) fn run(runner: &Runner) -> Result<(), Failure> {
     note(format_args!("Statements go to {}. {HELP}", runner.connect.connect()?.endpoint()));
-    let (mut prompt, process) = (Prompt::new().map_err(terminal_failure)?, Interruptible::new()?);
+    let mut prompt = Prompt::new().map_err(terminal_failure)?;
+    let process = Interruptible::new()?;
     while let Some(text) = prompt.read().map_err(terminal_failure)? {
         match process.run(runner.run_all(&split(&text).statements)) {
             Ok(()) => {}

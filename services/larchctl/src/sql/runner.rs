@@ -104,9 +104,11 @@ impl Runner {
                     .to_owned(),
             ));
         }
-        let (client, range) = (self.connect.connect()?, self.range.without_default()?);
+        let client = self.connect.connect()?;
+        let range = self.range.without_default()?;
         for source in statements {
-            let (text, parameters) = (source.text.to_owned(), self.parameters.clone());
+            let text = source.text.to_owned();
+            let parameters = self.parameters.clone();
             let statement = Statement { text, parameters, range: range.clone(), max_bytes_read: None };
             let failed = |error| statement_failure(error, *source);
             let summary = match format.streamed_as() {
@@ -217,7 +219,8 @@ impl Printer {
     /// Prints JSON lines, each of which has all columns.
     async fn print_lines(&mut self, mut lines: Lines) -> Result<(), Failure> {
         while let Some(text) = lines.next().await? {
-            let (mut names, mut rows) = (Vec::new(), Vec::new());
+            let mut names = Vec::new();
+            let mut rows = Vec::new();
             for line in text.lines() {
                 let row: Map<String, Value> = serde_json::from_str(line).map_err(ClientError::from)?;
                 if names.is_empty() {

@@ -21,7 +21,9 @@ pub(super) struct Source<'a> {
 pub(super) fn split(text: &str) -> Script<'_> {
     let source =
         |start: usize, end: usize| Source { text: text[start..end].trim_end(), before: &text[..start] };
-    let (mut statements, mut start, mut at) = (Vec::new(), None, 0);
+    let mut statements = Vec::new();
+    let mut start = None;
+    let mut at = 0;
     while let Some(character) = text[at..].chars().next() {
         let rest = &text[at..];
         if let Some(length) = enclosed(rest, &COMMENTS) {

@@ -87,8 +87,8 @@ impl Layout {
             let width = self.columns.iter().map(|column| measure_text_width(&column.name)).max().unwrap_or(0);
             let mut text = String::new();
             for (Column { name, .. }, value) in self.columns.iter().zip(row) {
-                let (title, padding) =
-                    (paint(Style::BOLD, name), " ".repeat(width - measure_text_width(name)));
+                let title = paint(Style::BOLD, name);
+                let padding = " ".repeat(width - measure_text_width(name));
                 text.push_str(&format!("{title}{padding}{GAP}{}\n", show(value, Some(width + GAP.len()))));
             }
             return text;

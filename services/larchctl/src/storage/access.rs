@@ -69,7 +69,8 @@ pub(super) fn is_outage(error: &ObjectError) -> bool {
 
 /// Formats an error with those causes that it does not name itself.
 pub(super) fn with_causes(error: &dyn Error) -> String {
-    let (mut text, mut next) = (error.to_string(), error.source());
+    let mut text = error.to_string();
+    let mut next = error.source();
     while let Some(source) = next {
         let cause = source.to_string();
         if !text.contains(&cause) {

@@ -174,7 +174,8 @@ impl<'a> Transfer<'a> {
     /// The rows of a tenant return only after all its delete requests are in force.
     async fn restore(&mut self, tenants: &[TenantId], options: &RestoreArgs) -> Result<(), Failure> {
         let listed = options.deletes.as_deref().map(read_deletes).transpose()?.unwrap_or_default();
-        let (mut ready, mut created) = (Vec::new(), 0);
+        let mut ready = Vec::new();
+        let mut created = 0;
         for tenant in tenants {
             let target = options.new_name.as_ref().unwrap_or(tenant);
             match self.restore_documents(tenant, target, &listed, options.accept_loss).await {
@@ -210,8 +211,8 @@ impl<'a> Transfer<'a> {
         listed: &[NewDelete],
         accepts_loss: bool,
     ) -> Result<Option<u64>, ObjectError> {
-        let (known, deletes) =
-            (self.findings.len(), Deletes::new(self.to.store.clone(), self.to.env.clone()));
+        let known = self.findings.len();
+        let deletes = Deletes::new(self.to.store.clone(), self.to.env.clone());
         let requests = self.copy(tenant, target, CopyPart::Documents).await?;
         for finding in self.findings.split_off(known) {
             let Some(document) = DeleteDocument::of_key(&finding.object).filter(|_| accepts_loss) else {
@@ -254,7 +255,8 @@ impl<'a> Transfer<'a> {
 
     /// Copies the objects of no tenant: keys, revocations, usage and the audit log.
     async fn copy_shared(&mut self) -> Result<(), Failure> {
-        let (from, to) = (&self.from.store, &self.to.store);
+        let from = &self.from.store;
+        let to = &self.to.store;
         if let Err(error) = Box::pin(copy_keys(from, to, &mut self.totals)).await {
             self.fail("keys", error)?;
         }
@@ -315,7 +317,9 @@ impl<'a> Transfer<'a> {
 
 fn show_progress(progress: &Progress, tenant: &TenantId, totals: CopyTotals) {
     let CopyTotals { copied, copied_bytes, present, remaining, .. } = totals;
-    let (done, all, mib) = (copied + present, copied + present + remaining, copied_bytes >> 20);
+    let done = copied + present;
+    let all = copied + present + remaining;
+    let mib = copied_bytes >> 20;
     progress.set(done * 100 / all.max(1), format!("{tenant}: {done} of {all} objects, {mib} MiB copied"));
 }
 
@@ -344,7 +348,8 @@ fn read_deletes(file: &Path) -> Result<Vec<NewDelete>, Failure> {
             None => (Timestamp::from_secs(start_time), Timestamp::from_secs(end_time)),
         };
         larch_logql::parse_log(&query).map_err(|error| Failure::input(file, format!("{query}: {error}")))?;
-        let (end, created) = (last.plus(Span::from_nanos(1)), Timestamp::from_secs(created_at));
+        let end = last.plus(Span::from_nanos(1));
+        let created = Timestamp::from_secs(created_at);
         requests.push(NewDelete { query, start, end, created });
     }
     Ok(requests)
@@ -362,7 +367,8 @@ async fn create_deletes(
         let mut found = Vec::new();
         for request in deletes.of(tenant, Duration::ZERO).await?.iter() {
             if request.state != DeleteState::Cancelled {
-                let (query, created) = (request.query.clone(), request.created);
+                let query = request.query.clone();
+                let created = request.created;
                 found.push(NewDelete { query, start: request.start, end: request.end, created });
             }
         }
@@ -371,7 +377,8 @@ async fn create_deletes(
     if tenant != target {
         wanted.extend(in_force(tenant).await?);
     }
-    let (mut known, mut created) = (in_force(target).await?, 0);
+    let mut known = in_force(target).await?;
+    let mut created = 0;
     for new in wanted {
         if !known
             .iter()

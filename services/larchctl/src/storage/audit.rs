@@ -79,7 +79,8 @@ impl VerifyArgs {
 
 impl ShowArgs {
     async fn run(self, tool: &Tool) -> Result<(), Failure> {
-        let (range, mut out) = (self.range.resolve()?, Out::new(self.color));
+        let range = self.range.resolve()?;
+        let mut out = Out::new(self.color);
         let days = tool.store.folders(&Folder::access(&["audit"])).await.map_err(ObjectError::from)?;
         if days.is_empty() {
             note(NO_RECORDS);

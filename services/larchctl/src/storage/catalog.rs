@@ -62,7 +62,9 @@ impl CatalogCommand {
 }
 
 async fn show(tool: &Tool, tenants: &[TenantId]) -> Result<Report, Failure> {
-    let (mut text, mut all, mut is_good) = (String::new(), Vec::new(), true);
+    let mut text = String::new();
+    let mut all = Vec::new();
+    let mut is_good = true;
     for tenant in tenants {
         for partition in partitions_of(&tool.store, tenant).await? {
             let view = match tool.catalog.view(tenant, partition, std::time::Duration::ZERO).await {
@@ -99,7 +101,9 @@ fn show_partition(
     unfolded: usize,
     text: &mut String,
 ) -> Value {
-    let (mut rows, mut bytes, mut segments) = (0, 0, Vec::new());
+    let mut rows = 0;
+    let mut bytes = 0;
+    let mut segments = Vec::new();
     for entry in sets.live() {
         rows += entry.rows;
         bytes += entry.object_bytes;

@@ -82,7 +82,8 @@ impl<'a> Pins<'a> {
             Some(Err(error)) => Some(with_causes(&error)),
             None => None,
         };
-        let (pin, why) = (path(tenant, &name), problem.as_deref().unwrap_or("interrupted"));
+        let pin = path(tenant, &name);
+        let why = problem.as_deref().unwrap_or("interrupted");
         note(format_args!("larchctl: cannot remove a pin: {why}; run `larchctl pins remove {pin}`"));
         result.filter(|_| problem.is_some()).transpose()
     }
@@ -102,12 +103,14 @@ pub(super) fn report_interruption() -> Failure {
 }
 
 async fn list(tool: &Tool, tenants: &[TenantId]) -> Result<Report, ObjectError> {
-    let (mut lines, mut all) = (Vec::new(), Vec::new());
+    let mut lines = Vec::new();
+    let mut all = Vec::new();
     for tenant in tenants {
         for (name, info) in list_pins(&tool.store, tenant).await? {
             let Some(expiry) = pin_expiry(&name, &info) else { continue };
-            let (pin, written, expires) =
-                (path(tenant, &name), info.modified.to_string(), expiry.to_string());
+            let pin = path(tenant, &name);
+            let written = info.modified.to_string();
+            let expires = expiry.to_string();
             lines.push(format!("{pin}  written {written}, expires {expires}"));
             all.push(
                 json!({ "pin": pin, "tenant": tenant.as_str(), "written": written, "expires": expires }),

@@ -53,7 +53,8 @@ impl RetentionCommand {
 }
 
 async fn plan(tool: &Tool, tenants: &[TenantId]) -> Result<Report, Failure> {
-    let (mut text, mut all) = (String::new(), Vec::new());
+    let mut text = String::new();
+    let mut all = Vec::new();
     let now = tool.env.clock.now();
     for tenant in tenants {
         let periods = periods(tool, tenant).map_err(Failure::Usage)?;

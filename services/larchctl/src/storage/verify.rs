@@ -28,7 +28,8 @@ pub(crate) struct VerifyArgs {
 
 impl VerifyArgs {
     pub(super) async fn run(self, tool: &Tool) -> Result<(), Failure> {
-        let (mut findings, mut sum) = (Vec::new(), CheckTotals::default());
+        let mut findings = Vec::new();
+        let mut sum = CheckTotals::default();
         for tenant in &self.tenants.choose(tool).await? {
             let mut report = |finding: Finding| findings.push(finding);
             let checked = check_tenant(&tool.store, &tool.catalog, tenant, &mut report).await?;

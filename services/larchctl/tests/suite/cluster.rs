@@ -34,7 +34,8 @@ fn check(address: &str, line: &str, code: i32, part: &str) {
 #[test]
 fn exit_codes_tell_a_sick_ring_from_a_missing_server() {
     let ring = r#"{"shards": [{"id": "A", "state": "LOST"}], "stop_blockers": ["A is lost"], "replication_factor": 3}"#;
-    let (sick, locked) = (serve(200, ring), serve(403, "no"));
+    let sick = serve(200, ring);
+    let locked = serve(403, "no");
     check(&sick, "ring status", 1, "Do not stop another zone:\n  A is lost\n");
     check(&sick, "ring status -o jsonl", 1, "{\"id\":\"A\",\"state\":\"LOST\"}\n");
     check(&sick, "ring status --wait --timeout 1ms", 1, "no other zone may be stopped yet:\n  A is lost");

@@ -30,10 +30,12 @@ pub(super) async fn estimate(
     heads: &[AnswerHead],
 ) -> Result<(Estimate, usize), CallError> {
     let context = &task.context;
-    let (mut total, mut asked) = (Estimate::default(), 0);
+    let mut total = Estimate::default();
+    let mut asked = 0;
     for tenant in &context.tenants {
         let Some(selection) = context.selection(tenant, any_of, task.range) else { continue };
-        let (tenant, request) = (&tenant.tenant, EstimateRequest { selection, needles: needles.to_vec() });
+        let tenant = &tenant.tenant;
+        let request = EstimateRequest { selection, needles: needles.to_vec() };
         let answers = context.ask_ingesters(tenant, &request, |ingester, call, request| async move {
             ingester.estimate(call, request).await
         });

@@ -23,7 +23,9 @@ pub(super) async fn answer(
 ) -> Result<Execution, CallError> {
     let log = parse_any_log(query).map_err(|error| CallError::new(ErrorKind::Invalid, error.to_string()))?;
     let read = log_read(&log, task.range, Direction::Forward, 0);
-    let (names, now, memory) = (names.iter().cloned().collect(), task.now, Arc::clone(&task.context.memory));
+    let names = names.iter().cloned().collect();
+    let now = task.now;
+    let memory = Arc::clone(&task.context.memory);
     // Compiling regexes may take half a second.
     let built = task.cpu.run(move |_| FieldQuery::new(&log, names, now, &memory)).await?;
     let (counts, report) = scan_fields(task, built.map_err(|error| to_call_error(&error))?, &read).await?;

@@ -46,7 +46,8 @@ pub(super) async fn answer(
             return Ok(Execution::new(AnswerPath::Rows, statistics).with_reason("columns", error));
         }
     };
-    let (scans, countable) = (scans(&expr), countable(metric));
+    let scans = scans(&expr);
+    let countable = countable(metric);
     let count = |read: &RangeRead| match reads.len() {
         ..=MAX_COUNTED_READS => count_query(read, &scans, countable.as_ref(), steps),
         _ => Err(CountRefusal::Selectors),

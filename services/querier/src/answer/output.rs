@@ -35,7 +35,8 @@ impl Output {
         to_part: fn(Vec<T>) -> ResultPart,
     ) -> Result<(), CallError> {
         let mut part = Vec::new();
-        let (mut items, mut bytes) = (0, 0);
+        let mut items = 0;
+        let mut bytes = 0;
         for element in list {
             let (more_items, more_bytes) = size(&element);
             items += more_items;
@@ -43,7 +44,8 @@ impl Output {
             part.push(element);
             if items >= PART_ITEMS || bytes >= PART_BYTES {
                 self.send(to_part(std::mem::take(&mut part))).await?;
-                (items, bytes) = (0, 0);
+                items = 0;
+                bytes = 0;
             }
         }
         if part.is_empty() { Ok(()) } else { self.send(to_part(part)).await }

@@ -37,7 +37,8 @@ pub(super) async fn answer(
         parse_log(&question.query).map_err(|error| CallError::new(ErrorKind::Invalid, error.to_string()))?;
     let (mut start, mut end) = page.narrow(task.range, direction);
     let mut spare = if page.cursor.is_some() { 1 + missing / SPARE_SHARE } else { 0 };
-    let (mut batches, mut cost) = (Vec::new(), QueryStatistics::default());
+    let mut batches = Vec::new();
+    let mut cost = QueryStatistics::default();
     while missing > 0 && start < end {
         refuse_bytes(cost.line_bytes + cost.metadata_bytes, task.context.max_bytes)?;
         let limit = missing.saturating_add(spare);
@@ -89,7 +90,8 @@ fn select(
     }
     rows.sort_unstable_by(|left, right| left.0.compare(&right.0, direction));
     rows.truncate(usize::try_from(limit).unwrap_or(usize::MAX));
-    let (mut batches, mut part) = (Vec::new(), PartialBatch::default());
+    let mut batches = Vec::new();
+    let mut part = PartialBatch::default();
     for (place, stream, row) in rows {
         if part.is_full() {
             batches.push(std::mem::take(&mut part).batch);

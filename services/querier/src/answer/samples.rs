@@ -56,7 +56,8 @@ fn number_points(
     step: Span,
 ) -> Vec<SampleSeries> {
     let mut layers: BTreeMap<usize, SampleSeries> = BTreeMap::new();
-    let (mut layer, mut last) = (0, None);
+    let mut layer = 0;
+    let mut last = None;
     for (time, value) in points {
         layer = if last == Some(*time) { layer + 1 } else { 0 };
         last = Some(*time);

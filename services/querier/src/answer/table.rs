@@ -23,8 +23,10 @@ pub(super) async fn answer(
 ) -> Result<Execution, CallError> {
     let filter = parse_filter(&question.filter)
         .map_err(|error| CallError::new(ErrorKind::Invalid, error.to_string()))?;
-    let (question, range, now, memory) =
-        (question.clone(), task.range, task.now, Arc::clone(&task.context.memory));
+    let question = question.clone();
+    let range = task.range;
+    let now = task.now;
+    let memory = Arc::clone(&task.context.memory);
     // Compiling regexes may take half a second.
     let compile = move |_: &_| {
         (table_read(&question, &filter, range), TableQuery::new(question, &filter, now, &memory))

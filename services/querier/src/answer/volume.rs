@@ -45,8 +45,9 @@ pub(super) async fn answer(
         omits_values: grouping.by_label_names,
     };
     let VolumeScan { volumes, statistics, .. } = scan_volumes(task, any_of, labels, grouping.step).await?;
-    let (by_label_names, max_series, memory) =
-        (grouping.by_label_names, task.max_series, task.context.budget());
+    let by_label_names = grouping.by_label_names;
+    let max_series = task.max_series;
+    let memory = task.context.budget();
     let series =
         task.cpu.run(move |_| to_series(volumes.series, by_label_names, max_series, memory)).await??;
     samples::send(series, output).await?;

@@ -71,7 +71,8 @@ impl Borders {
     }
 
     fn new(mut times: Vec<i64>, (start, end): (Timestamp, Timestamp)) -> Self {
-        let (least, most) = (start.nanos().saturating_sub(1), end.nanos().saturating_sub(1));
+        let least = start.nanos().saturating_sub(1);
+        let most = end.nanos().saturating_sub(1);
         for time in &mut times {
             *time = (*time).clamp(least, most.max(least));
         }
@@ -82,8 +83,10 @@ impl Borders {
 
     /// Returns `None` if too many minutes have a border inside.
     pub(super) fn cells(&self) -> Option<Cells> {
-        let (first, last) = (*self.times.first()?, *self.times.last()?);
-        let (start, end) = (minute_at_or_after(first)?, minute_at_or_after(last)?);
+        let first = *self.times.first()?;
+        let last = *self.times.last()?;
+        let start = minute_at_or_after(first)?;
+        let end = minute_at_or_after(last)?;
         // The last minute counts only if it is complete.
         let end = if end == last { end } else { end - NANOS_PER_MINUTE };
         if start >= end {
@@ -97,7 +100,8 @@ impl Borders {
         if first < start {
             add(first, start);
         }
-        let (mut divided, mut minutes) = (0, common_divisor(start, end));
+        let mut divided = 0;
+        let mut minutes = common_divisor(start, end);
         for time in self.times.iter().copied().filter(|time| start < *time && *time < end) {
             let minute = minute_at_or_after(time)?;
             if minute == time {
@@ -136,7 +140,8 @@ pub(super) fn is_in_ranges(ranges: &[(i64, i64)], time: i64) -> bool {
 }
 
 fn common_divisor(left: i64, right: i64) -> i64 {
-    let (mut left, mut right) = (left, right);
+    let mut left = left;
+    let mut right = right;
     while right != 0 {
         (left, right) = (right, left % right);
     }
@@ -167,7 +172,8 @@ mod tests {
                 windows.iter().map(|(range, offset)| (Span::from_nanos(*range), Span::from_nanos(*offset)));
             cells(&Borders::of_windows(windows, steps, all))
         };
-        let (m, s) = (MINUTE, MINUTE / 60);
+        let m = MINUTE;
+        let s = MINUTE / 60;
         assert_eq!(of(0, 100 * m, 5 * m, &[(5 * m, 0)]), Some((-5 * m, 100 * m, 5, vec![])));
         assert_eq!(of(0, 100 * m, 10 * m, &[(5 * m, 0)]), Some((-5 * m, 100 * m, 5, vec![])));
         assert_eq!(of(m, 101 * m, 5 * m, &[(5 * m, 0)]), Some((-4 * m, 101 * m, 1, vec![])));

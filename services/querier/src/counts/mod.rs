@@ -97,7 +97,8 @@ pub(crate) async fn count(
         return Ok(Err(CountRefusal::NoCounts));
     };
     table.deduplicate();
-    let (counted, gap_rows) = (table.counted_rows(), table.gap_rows());
+    let counted = table.counted_rows();
+    let gap_rows = table.gap_rows();
     if gap_rows > counted / MAX_UNCOUNTED {
         return Ok(Err(CountRefusal::Gaps { total: counted.saturating_add(gap_rows), uncounted: gap_rows }));
     }

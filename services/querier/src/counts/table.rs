@@ -108,7 +108,8 @@ impl Table {
         for gap in gaps {
             let Some(stream) = numbers.get(gap.stream as usize).copied() else { continue };
             self.budget.take(CELL_BYTES)?;
-            let (start, end) = (gap.start.nanos(), gap.end.nanos());
+            let start = gap.start.nanos();
+            let end = gap.end.nanos();
             self.gaps.push(Gap { stream, start, end, rows: gap.rows });
         }
         Ok(())
@@ -140,14 +141,16 @@ impl Table {
                 Some(chosen) => kept.extend((0..cells.len()).map(|place| chosen.contains(&place))),
                 None => {
                     let rows = cells.iter().map(|cell| cell.tally.rows).sum();
-                    let (stream, end) = (cells[0].stream, cells[0].end);
+                    let stream = cells[0].stream;
+                    let end = cells[0].end;
                     self.gaps.push(Gap { stream, start: end - self.width, end, rows });
                     kept.extend(cells.iter().map(|_| false));
                 }
             }
         }
         self.gaps = merge_gaps(std::mem::take(&mut self.gaps));
-        let (mut place, mut next_gap) = (0, 0);
+        let mut place = 0;
+        let mut next_gap = 0;
         let gaps = &self.gaps;
         self.cells.retain(|cell| {
             place += 1;

@@ -68,9 +68,11 @@ pub(super) fn plan_reads(
     let mut ranges =
         merge_near_ranges(gaps.iter().flat_map(|gaps| gaps.ranges.iter().copied()).collect(), NEAR);
     ranges.extend(partial);
-    let (mut ranges, mut near) = (merge_near_ranges(ranges, 0), NANOS_PER_MINUTE);
+    let mut ranges = merge_near_ranges(ranges, 0);
+    let mut near = NANOS_PER_MINUTE;
     while ranges.len() > max_reads {
-        (ranges, near) = (merge_near_ranges(ranges, near), near.saturating_mul(2));
+        ranges = merge_near_ranges(ranges, near);
+        near = near.saturating_mul(2);
     }
     let mut reads = Vec::new();
     for (start, end) in ranges {

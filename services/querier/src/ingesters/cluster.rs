@@ -82,7 +82,8 @@ impl<'a> ClusterRead<'a> {
     {
         let mut answers = BTreeMap::<NodeId, T>::new();
         for _ in 0..MAX_ROUNDS {
-            let (view, registered) = (self.ingesters.members.view(), self.cluster.registry.view());
+            let view = self.ingesters.members.view();
+            let registered = self.cluster.registry.view();
             let roster = self.cluster.add_unregistered(registered.roster.clone(), &view);
             let open: BTreeSet<NodeId> =
                 roster.members().filter(|node| !answers.contains_key(node)).collect();
@@ -124,7 +125,8 @@ impl<'a> ClusterRead<'a> {
     /// probably keep it waiting.
     fn choose_missing(&self, roster: &Roster, view: &View, open: &BTreeSet<NodeId>) -> BTreeSet<NodeId> {
         let mut certain = BTreeSet::new();
-        let (mut silent, mut joining) = (BTreeSet::new(), BTreeSet::new());
+        let mut silent = BTreeSet::new();
+        let mut joining = BTreeSet::new();
         for node in open {
             match view.find(ServiceKind::Ingester, *node).filter(|_| !self.failures.contains_key(node)) {
                 None => certain.insert(*node),
@@ -258,8 +260,8 @@ impl Cluster {
     /// Adds ingesters that only gossip knows so far. A listing of the registry may lag.
     fn add_unregistered(&self, mut roster: Roster, view: &View) -> Roster {
         for member in view.active(ServiceKind::Ingester) {
-            let (name, zone) =
-                (member.process.name.clone(), self.settings.zone_of(&member.process).to_owned());
+            let name = member.process.name.clone();
+            let zone = self.settings.zone_of(&member.process).to_owned();
             let info = NodeInfo { name, zone, replication_factor: self.settings.common.replication_factor };
             roster.add(member.node, RosterState::Introduced, &info);
         }

@@ -43,7 +43,8 @@ impl MissedDeletes {
         let Some(ids) = self.0.get(&node) else { return Ok(()) };
         let mut context = context.clone();
         context.call.deadline = context.call.deadline.min(Deadline::after(LOAD_TIMEOUT));
-        let (start, end) = (Timestamp::EPOCH, Timestamp::EPOCH);
+        let start = Timestamp::EPOCH;
+        let end = Timestamp::EPOCH;
         let request = HistogramRequest {
             selection: Selection {
                 any_of: Vec::new(),

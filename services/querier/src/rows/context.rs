@@ -77,7 +77,8 @@ impl QueryContext {
         read: &Read,
         counters: &Arc<ReadCounters>,
     ) -> Result<Reader, CallError> {
-        let (segments, counters) = (self.deps.segments.clone(), Arc::clone(counters));
+        let segments = self.deps.segments.clone();
+        let counters = Arc::clone(counters);
         Reader::new(segments, tenant.clone(), read, self.deps.cpu(), counters, self.call.deadline)
     }
 
@@ -88,7 +89,8 @@ impl QueryContext {
         any_of: &[Selector],
         (start, end): (Timestamp, Timestamp),
     ) -> Option<Selection> {
-        let (any_of, policy) = (any_of.to_vec(), tenant.policy.clone());
+        let any_of = any_of.to_vec();
+        let policy = tenant.policy.clone();
         is_visible(tenant).then_some(Selection { any_of, policy, start, end, shard: self.shard })
     }
 

@@ -151,7 +151,8 @@ impl SegmentPart<'_> {
         &self,
         chunk: PlannedChunk,
     ) -> Result<(PlannedChunk, Option<(Arc<ChunkPlace>, Pages)>), CallError> {
-        let (first, last) = (chunk.first, chunk.last);
+        let first = chunk.first;
+        let last = chunk.last;
         let mut is_touched = false;
         for part in &chunk.streams {
             let visibility = self.visibility.get(part.stream as usize).ok_or_else(invalid_plan)?;
@@ -178,18 +179,21 @@ impl SegmentPart<'_> {
         place: Arc<ChunkPlace>,
         pages: Pages,
     ) -> Result<(RowHider, Vec<ChunkStream>), CallError> {
-        let (visibility, at) = (Arc::clone(&self.visibility), Arc::clone(&place));
+        let visibility = Arc::clone(&self.visibility);
+        let at = Arc::clone(&place);
         let planned = chunk.streams.clone();
         // The hider has the budget of the query.
         let step = self.threads.run(self.tenant, move |_| {
-            let (mut decoder, mut visible) = (Decoder::new(), Vec::new());
+            let mut decoder = Decoder::new();
+            let mut visible = Vec::new();
             let chunk = at.directory.chunk(pages);
             for part in planned {
                 let visibility = visibility.get(part.stream as usize).ok_or(ReadFailure::Plan)?;
                 let rows = part.first_row as usize..part.first_row as usize + part.rows as usize;
                 let applied = &at.entry.deletes_applied;
                 hider.visible(visibility, &chunk, rows, applied, &mut decoder, &mut |rows| {
-                    let (first_row, rows) = (rows.start as u32, rows.len() as u32);
+                    let first_row = rows.start as u32;
+                    let rows = rows.len() as u32;
                     let line_bytes = part.line_bytes.filter(|_| rows == part.rows);
                     visible.push(ChunkStream { first_row, rows, line_bytes, ..part });
                 })?;

@@ -53,7 +53,8 @@ impl MergedRows {
         clock: Arc<dyn Clock>,
         segments: SegmentTotals,
     ) -> Self {
-        let (totals, group) = (RowTotals::default(), Vec::new());
+        let totals = RowTotals::default();
+        let group = Vec::new();
         Self { sources, direction, batch_rows: 0, streams, budget, max_bytes, totals, clock, group, segments }
     }
 
@@ -86,7 +87,8 @@ impl MergedRows {
     }
 
     async fn fill_batch(&mut self) -> Result<Vec<QueryRow>, CallError> {
-        let (mut batch, mut bytes) = (Vec::new(), 0);
+        let mut batch = Vec::new();
+        let mut bytes = 0;
         self.batch_rows = (2 * self.batch_rows).clamp(FIRST_BATCH_ROWS, BATCH_ROWS);
         let mut next_yield = YIELD_AFTER_ROWS;
         while batch.len() < self.batch_rows && bytes < BATCH_BYTES {

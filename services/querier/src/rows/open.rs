@@ -108,7 +108,8 @@ impl QueryContext {
         let tenant_reads = self.read_ingesters(reads, None).await?;
         let plan_calls = tenant_reads.iter().map(|one| one.plan_call(self)).collect();
         let (plans, totals) = self.plan_all(plan_calls).await?;
-        let (mut sources, mut heads) = (Vec::new(), Vec::new());
+        let mut sources = Vec::new();
+        let mut heads = Vec::new();
         for (one, segments) in tenant_reads.iter().zip(plans) {
             if !segments.is_empty() {
                 let reader = self.reader(one.tenant, one.read, &totals.counters)?;
@@ -140,13 +141,14 @@ impl QueryContext {
                 segments.extend(plans);
             }
             if !segments.is_empty() {
-                let (tenant, mut reader) =
-                    (one.tenant.clone(), self.reader(one.tenant, one.read, &totals.counters)?);
+                let tenant = one.tenant.clone();
+                let mut reader = self.reader(one.tenant, one.read, &totals.counters)?;
                 reader.received = Some(received);
                 segments_by_read[one.number].push(TenantSegments { tenant, reader, segments });
             }
         }
-        let (mut heads, mut sources_by_read) = (Vec::new(), Vec::new());
+        let mut heads = Vec::new();
+        let mut sources_by_read = Vec::new();
         sources_by_read.resize_with(reads.len(), Vec::new);
         for one in tenant_reads {
             let sources: &mut Vec<Source> = &mut sources_by_read[one.number];

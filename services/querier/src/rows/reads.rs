@@ -209,7 +209,8 @@ mod tests {
             let steps = Steps::range(at(1000), at(1100), SECOND).unwrap();
             let expr = parse(query).unwrap();
             let mut found = Vec::new();
-            let (reads, mut served) = (metric_reads(&expr, steps, (at(0), at(5000))), Vec::new());
+            let reads = metric_reads(&expr, steps, (at(0), at(5000)));
+            let mut served = Vec::new();
             for RangeRead { read, ranges } in reads {
                 served.extend(ranges);
                 let [selector] = read.any_of.as_slice() else { panic!("{query}: one selector") };

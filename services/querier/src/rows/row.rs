@@ -57,7 +57,8 @@ pub(crate) struct InputRows<'a> {
 
 impl<'a> InputRows<'a> {
     pub(crate) fn new(rows: &'a [QueryRow]) -> Self {
-        let (mut pairs, mut begins) = (Vec::new(), Vec::with_capacity(rows.len() + 1));
+        let mut pairs = Vec::new();
+        let mut begins = Vec::with_capacity(rows.len() + 1);
         for row in rows {
             begins.push(pairs.len());
             pairs.extend(row.metadata.iter().map(|pair| (pair.name.as_str(), pair.value.as_str())));

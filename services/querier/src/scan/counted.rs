@@ -29,7 +29,8 @@ pub(super) async fn add_counts(
         for same in cells.chunk_by(|one, next| (one.stream, &one.level) == (next.stream, &next.level)) {
             rows.clear();
             rows.extend(same.iter().map(|one| one.rows));
-            let (stream, level) = (&known[same[0].stream as usize], same[0].level.as_deref());
+            let stream = &known[same[0].stream as usize];
+            let level = same[0].level.as_deref();
             target.query.add_counted(&target.ranges, stream, level, &rows, &mut accumulator)?;
         }
         Ok(accumulator)

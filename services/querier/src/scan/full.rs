@@ -92,10 +92,12 @@ pub(super) async fn open_scan<'a, S: ChunkSink>(
     let context = &task.context;
     let OpenSources { mut reads, heads, segments } = context.open_sources(std::slice::from_ref(read)).await?;
     let ReadSources { mut rows, segments: planned } = reads.pop().ok_or_else(invalid_plan)?;
-    let (begun, mut streams) = (context.deps.env.clock.monotonic(), KnownStreams::new(context));
+    let begun = context.deps.env.clock.monotonic();
+    let mut streams = KnownStreams::new(context);
     let ReadPlan { mut parts, mut covered, mut budget } =
         ReadPlan::new(planned, read, SourceUnit::Segment, &mut streams, context.budget())?;
-    let (mut contested, empty) = (Vec::new(), query.new_partial());
+    let mut contested = Vec::new();
+    let empty = query.new_partial();
     let partial =
         add_all(&task.cpu, &query, &mut rows, &mut streams, &mut covered, &mut contested, empty).await?;
     budget.take(size_of_val(contested.as_slice()))?;
@@ -106,9 +108,10 @@ pub(super) async fn open_scan<'a, S: ChunkSink>(
         let tied = ties::narrow(task, read, &parts, &contested, overlaps).await?;
         parts.iter_mut().for_each(|part| part.set_contested(&tied));
     }
-    let (threads, totals) =
-        (Threads::new(&context.deps.shared_threads, || query.new_partial()), rows.totals());
-    let (chunk_totals, ingester_bytes) = (Arc::default(), totals.line_bytes);
+    let threads = Threads::new(&context.deps.shared_threads, || query.new_partial());
+    let totals = rows.totals();
+    let chunk_totals = Arc::default();
+    let ingester_bytes = totals.line_bytes;
     Ok(OpenScan {
         scan: FullScan { task, query, threads, chunk_totals, ingester_bytes, begun },
         partial,
@@ -120,7 +123,8 @@ pub(super) async fn open_scan<'a, S: ChunkSink>(
 fn list_units(parts: Vec<PlanPart>) -> Result<Vec<Unit>, CallError> {
     let mut units = Vec::new();
     for PlanPart { reader, entry, chunks: planned } in parts {
-        let (mut chunks, mut bytes) = (Vec::new(), 0);
+        let mut chunks = Vec::new();
+        let mut bytes = 0;
         for chunk in planned {
             bytes += chunk.bytes;
             if !chunks.is_empty() && is_unit_full(chunks.len(), bytes) {
@@ -226,7 +230,8 @@ impl<S: ChunkSink> ChunkScanner<S> {
         pages: Pages,
         thread: &mut Thread<S::Partial>,
     ) -> Result<Option<ChunkWork>, ReadFailure> {
-        let (chunk, mut memory) = (work.place.directory.chunk(pages), Memory::of(&self.budget));
+        let chunk = work.place.directory.chunk(pages);
+        let mut memory = Memory::of(&self.budget);
         let raw_bytes = chunk.info().raw_bytes;
         self.budget.check().and_then(|()| memory.take(raw_bytes as usize)).map_err(EvalError::from)?;
         match self.query.add_chunk(&work.rows, &chunk, &mut thread.decoder, &mut thread.result) {

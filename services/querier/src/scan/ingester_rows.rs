@@ -73,7 +73,8 @@ pub(super) async fn add_all<S: RowSink>(
             let time = row.timestamp.nanos();
             let known = spans.entry(stream);
             let span = known.or_insert(Coverage { stream, source: INGESTERS, first: time, last: time });
-            (span.first, span.last) = (span.first.min(time), span.last.max(time));
+            span.first = span.first.min(time);
+            span.last = span.last.max(time);
             let has_time = |(first, last): &(i64, i64)| *first <= time && time <= *last;
             let is_contested = times_by_stream.get(&stream).is_some_and(|times| times.iter().any(has_time));
             contested.extend(is_contested.then_some((stream, time)));

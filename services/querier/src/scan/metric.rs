@@ -75,7 +75,9 @@ pub(crate) async fn scan_metric(
         ingester_totals: RowTotals::default(),
         chunk_totals: Arc::default(),
     };
-    let (mut heads, mut segments, mut refusal) = (Vec::new(), SegmentTotals::default(), None);
+    let mut heads = Vec::new();
+    let mut segments = SegmentTotals::default();
+    let mut refusal = None;
     let mut row_reads: Vec<(Read, Arc<RowTarget>)> = Vec::new();
     for MetricRead { read: RangeRead { read, ranges }, count: query } in reads {
         let counted = match query {
@@ -138,7 +140,8 @@ struct Scan<'a> {
 
 impl Scan<'_> {
     fn target(&self, ranges: Vec<usize>, only: Option<UncountedRanges>) -> Arc<RowTarget> {
-        let (query, deduplicator) = (Arc::clone(&self.query), Arc::clone(&self.deduplicator));
+        let query = Arc::clone(&self.query);
+        let deduplicator = Arc::clone(&self.deduplicator);
         Arc::new(RowTarget { query, ranges, deduplicator, only })
     }
 
@@ -157,7 +160,8 @@ impl Scan<'_> {
             self.task.context.budget(),
         )?;
         let (mut thread, permit) = self.threads.take().await?;
-        let (streams, mut contested) = (&mut self.streams, Vec::new());
+        let streams = &mut self.streams;
+        let mut contested = Vec::new();
         let adding =
             add_all(&self.task.cpu, target, &mut rows, streams, &mut covered, &mut contested, thread.result);
         thread.result = adding.await?;
@@ -167,8 +171,8 @@ impl Scan<'_> {
         if let Some(only) = &target.only {
             parts.iter_mut().try_for_each(|part| keep_uncounted(part, only, &mut budget))?;
         }
-        let (mut overlaps, needs_lines) =
-            (Overlaps::of(covered), self.query.needs_whole_lines(&target.ranges));
+        let mut overlaps = Overlaps::of(covered);
+        let needs_lines = self.query.needs_whole_lines(&target.ranges);
         // Comparing times first pays only if the lines are not read anyway.
         if !overlaps.is_empty() && !needs_lines {
             parts.iter_mut().for_each(|part| part.set_contested(&overlaps));
@@ -201,8 +205,9 @@ impl Scan<'_> {
                 chunks >= CHUNKS_PER_STEP
             };
             let taken = parts.iter().position(is_full).map_or(parts.len(), |last| last + 1);
-            let (parts, target, overlaps) =
-                (parts.drain(..taken).collect::<Vec<_>>(), Arc::clone(target), Arc::clone(&overlaps));
+            let parts = parts.drain(..taken).collect::<Vec<_>>();
+            let target = Arc::clone(target);
+            let overlaps = Arc::clone(&overlaps);
             steps.push(async move {
                 let (mut thread, permit) = self.threads.take().await?;
                 let step = self.task.cpu.run(move |_| {
@@ -241,7 +246,8 @@ impl Scan<'_> {
         let Unit { reader, chunks } = unit;
         let pages = chunks.iter().map(|chunk| chunk.needed.pages(&chunk.place.directory)).collect();
         let pages = reader.fetch(&chunks[0].place.entry, pages).await?;
-        let (target, totals) = (Arc::clone(target), Arc::clone(&self.chunk_totals));
+        let target = Arc::clone(target);
+        let totals = Arc::clone(&self.chunk_totals);
         Ok(FetchedChunks { chunks: chunks.into_iter().zip(pages).collect(), target, reader, totals })
     }
 

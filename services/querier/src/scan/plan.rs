@@ -76,7 +76,8 @@ impl ReadPlan {
             streams.table.reserve(all_spans.min(MAX_RESERVED));
             for segment in segments {
                 check_format(&segment)?;
-                let (mut texts, mut chunks) = (Texts::new(&tenant, segment.streams), Vec::new());
+                let mut texts = Texts::new(&tenant, segment.streams);
+                let mut chunks = Vec::new();
                 let of_segment = *sources.entry(segment.entry.id).or_insert(next_source);
                 chunks.reserve_exact(segment.chunks.len());
                 for chunk in segment.chunks {
@@ -124,8 +125,9 @@ impl PartChunk {
     ) -> Result<Self, CallError> {
         let mut streams = Vec::with_capacity(chunk.streams.len());
         for ChunkStream { stream, id, first_row, rows, first, last, line_bytes } in chunk.streams {
-            let (stream, first, last) =
-                (known.of_text(id, texts, stream as usize)?.clone(), first.nanos(), last.nanos());
+            let stream = known.of_text(id, texts, stream as usize)?.clone();
+            let first = first.nanos();
+            let last = last.nanos();
             streams.push(StreamRows {
                 stream,
                 first_row,

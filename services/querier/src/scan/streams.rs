@@ -38,7 +38,8 @@ impl<'a> Texts<'a> {
 
 impl KnownStreams {
     pub(super) fn new(context: &QueryContext) -> Self {
-        let (has_several_tenants, budget) = (context.has_several_tenants(), context.budget());
+        let has_several_tenants = context.has_several_tenants();
+        let budget = context.budget();
         Self { table: StreamTable::default(), has_several_tenants, budget, new_bytes: 0 }
     }
 
@@ -64,7 +65,8 @@ impl KnownStreams {
     ) -> Result<&KnownStream, CallError> {
         let (text, used) =
             texts.texts.get_mut(index).zip(texts.used.get_mut(index)).ok_or_else(invalid_plan)?;
-        let (mut id, mut labels) = (id, None);
+        let mut id = id;
+        let mut labels = None;
         // The labels in the result include the tenant, and so does the id.
         if self.has_several_tenants {
             texts.ids.resize(texts.ids.len().max(index + 1), None);

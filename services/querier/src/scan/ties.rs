@@ -51,7 +51,8 @@ pub(super) async fn narrow(
     let of_ingesters: BTreeSet<u32> = loose.iter().map(|(stream, _)| *stream).collect();
     let mut streams = contested_streams(parts, read);
     untied.remove_known(&mut streams, |one| (!of_ingesters.contains(&one.place)).then_some(one.key));
-    let (overlaps, mut tied) = (Arc::new(overlaps), Overlaps::default());
+    let overlaps = Arc::new(overlaps);
+    let mut tied = Overlaps::default();
     for group in group_streams(&streams) {
         let chunks = contested_chunks(parts, &group)?;
         for (start, end) in slices(&chunks, read) {
@@ -81,7 +82,8 @@ pub(super) async fn narrow(
 
 /// Groups streams whose rows fit into memory together. Neighbours share chunks, so most chunks are read only once.
 fn group_streams(streams: &[ContestedStream]) -> Vec<BTreeSet<u32>> {
-    let (mut groups, mut rows): (Vec<BTreeSet<u32>>, u64) = (Vec::new(), 0);
+    let mut groups: Vec<BTreeSet<u32>> = Vec::new();
+    let mut rows: u64 = 0;
     for stream in streams {
         rows += stream.rows;
         match groups.last_mut().filter(|_| rows <= SLICE_ROWS) {
@@ -101,8 +103,8 @@ fn contested_streams(parts: &[PlanPart], read: &Read) -> Vec<ContestedStream> {
     for part in parts {
         for chunk in &part.chunks {
             for one in chunk.rows.streams.iter().filter(|one| one.is_contested()) {
-                let (first, last) =
-                    (one.first.max(read.start.nanos()), one.last.min(read.end.nanos().saturating_sub(1)));
+                let first = one.first.max(read.start.nanos());
+                let last = one.last.min(read.end.nanos().saturating_sub(1));
                 let place = u128::from(chunk.rows.order) << 64
                     | u128::from(one.first_row) << 32
                     | u128::from(one.rows);
@@ -118,7 +120,8 @@ fn contested_streams(parts: &[PlanPart], read: &Read) -> Vec<ContestedStream> {
     streams.dedup_by(|next, one| {
         let is_same = next.place == one.place;
         if is_same {
-            (one.rows, one.key) = (one.rows + next.rows, one.key.wrapping_add(next.key));
+            one.rows = one.rows + next.rows;
+            one.key = one.key.wrapping_add(next.key);
         }
         is_same
     });
@@ -133,7 +136,8 @@ fn contested_chunks(parts: &[PlanPart], streams: &BTreeSet<u32>) -> Result<Vec<C
             let streams: Vec<StreamRows> = chunk.rows.streams.iter().filter(is_wanted).cloned().collect();
             let first = streams.iter().map(|one| one.first).min();
             let Some((first, last)) = first.zip(streams.iter().map(|one| one.last).max()) else { continue };
-            let (reader, place) = (Arc::clone(&part.reader), chunk.place(&part.entry)?);
+            let reader = Arc::clone(&part.reader);
+            let place = chunk.place(&part.entry)?;
             found.push(ContestedChunk {
                 reader,
                 place,
@@ -152,12 +156,15 @@ fn slices(chunks: &[ContestedChunk], read: &Read) -> Vec<(Timestamp, Timestamp)>
     let rows_of = |chunk: &ContestedChunk| chunk.rows.streams.iter().map(|one| u64::from(one.rows)).sum();
     let mut begins: Vec<(i64, u64)> = chunks.iter().map(|chunk| (chunk.first, rows_of(chunk))).collect();
     begins.sort_unstable();
-    let (mut slices, mut start, mut rows) = (Vec::new(), read.start, 0);
+    let mut slices = Vec::new();
+    let mut start = read.start;
+    let mut rows = 0;
     for (first, more) in begins {
         let first = Timestamp::from_nanos(first);
         if rows >= SLICE_ROWS && start < first && first < read.end {
             slices.push((start, first));
-            (start, rows) = (first, 0);
+            start = first;
+            rows = 0;
         }
         rows += more;
     }
@@ -170,7 +177,8 @@ fn units(chunks: &[ContestedChunk], (start, end): (Timestamp, Timestamp)) -> Vec
     let mut units: Vec<Vec<ContestedChunk>> = Vec::new();
     for chunk in chunks.iter().filter(|chunk| chunk.first < end.nanos() && start.nanos() <= chunk.last) {
         let mut chunk = chunk.clone();
-        (chunk.rows.start, chunk.rows.end) = (start, end);
+        chunk.rows.start = start;
+        chunk.rows.end = end;
         let has_room = |unit: &[ContestedChunk]| {
             Arc::ptr_eq(&unit[0].place.entry, &chunk.place.entry) && !is_unit_full(unit.len(), 0)
         };
@@ -184,7 +192,8 @@ fn units(chunks: &[ContestedChunk], (start, end): (Timestamp, Timestamp)) -> Vec
 
 /// The unit must not be empty.
 async fn read_times(task: &Task, unit: Vec<ContestedChunk>) -> Result<TieFinder, CallError> {
-    let (reader, times) = (Arc::clone(&unit[0].reader), ColumnSet { times: true, ..ColumnSet::default() });
+    let reader = Arc::clone(&unit[0].reader);
+    let times = ColumnSet { times: true, ..ColumnSet::default() };
     let wanted = unit.iter().map(|chunk| times.pages(&chunk.place.directory)).collect();
     let pages = reader.fetch(&unit[0].place.entry, wanted).await?;
     let mut finder = TieFinder::new(&task.context.memory);
@@ -214,7 +223,8 @@ mod tests {
         let labels = || StreamLabels::new("t".parse().unwrap(), r#"{app="a"}"#.to_owned(), None);
         let stream = StreamTable::default().find_or_add(StreamId::from_u128(1), labels).clone();
         let chunk = |&(first, rows): &(i64, u32)| {
-            let (stream, last) = (stream.clone(), 200);
+            let stream = stream.clone();
+            let last = 200;
             let one = StreamRows {
                 stream,
                 first_row: 0,

@@ -70,7 +70,8 @@ pub(super) fn prepare(
     units: &mut Vec<Unit>,
 ) -> Result<(), CallError> {
     let RowTarget { query, ranges, .. } = target;
-    let (mut chunks, mut bytes) = (Vec::new(), 0);
+    let mut chunks = Vec::new();
+    let mut bytes = 0;
     for chunk in part.chunks {
         let is_counted = query.read_index(ranges, &chunk.rows, chunk.has_metadata, accumulator);
         if is_counted.map_err(|error| to_call_error(&error))? {
@@ -94,7 +95,8 @@ pub(super) fn prepare(
 /// of thread.
 pub(super) fn batch_units(units: Vec<Unit>, threads: usize) -> Vec<Vec<Unit>> {
     let max_units = (units.len() / (BATCHES_PER_THREAD * threads)).clamp(1, MAX_BATCH_UNITS);
-    let (mut batches, mut is_open): (Vec<Vec<Unit>>, bool) = (Vec::new(), false);
+    let mut batches: Vec<Vec<Unit>> = Vec::new();
+    let mut is_open: bool = false;
     for unit in units {
         let is_light = unit.is_light();
         match batches.last_mut() {

@@ -140,7 +140,8 @@ impl Buffer {
 
     /// Returns rows for the next frame, and the rows dropped before them.
     pub(super) fn take_frame(&mut self) -> (Vec<LogRow>, Vec<DroppedEntry>) {
-        let (mut rows, mut line_bytes) = (Vec::new(), 0);
+        let mut rows = Vec::new();
+        let mut line_bytes = 0;
         while rows.len() < MAX_TAIL_FRAME_ENTRIES
             && line_bytes < MAX_FRAME_BYTES
             && let Some(row) = self.waiting.pop_front()
@@ -251,7 +252,8 @@ mod tests {
         buffer.add(row(20, "live"), at(0));
         buffer.release(at(0));
         let mut times = Vec::new();
-        let (mut frames, mut named) = (0, 0);
+        let mut frames = 0;
+        let mut named = 0;
         while buffer.has_waiting() {
             let (rows, dropped) = buffer.take_frame();
             assert!(rows.iter().map(|row| row.line.len()).sum::<usize>() < MAX_FRAME_BYTES + long.len());
@@ -269,7 +271,8 @@ mod tests {
         buffer.add_backlog((0..5000).rev().map(|second| row(second, "x")));
         buffer.add(row(6000, "live"), at(0));
         buffer.release(at(0));
-        let (mut rows, mut dropped) = (0, 0);
+        let mut rows = 0;
+        let mut dropped = 0;
         while buffer.has_waiting() {
             let frame = buffer.take_frame();
             rows += frame.0.len();

@@ -185,8 +185,10 @@ impl<'a> Feed<'a> {
         subscriber: &Subscriber,
         events: &mpsc::Sender<Event>,
     ) {
-        let (subscriber, events) = (subscriber.clone(), events.clone());
-        let (scope, deps) = (self.scope.clone(), Arc::clone(&self.session.tails.deps));
+        let subscriber = subscriber.clone();
+        let events = events.clone();
+        let scope = self.scope.clone();
+        let deps = Arc::clone(&self.session.tails.deps);
         self.scope.spawn("tail of an ingester", async move {
             scope.until_cancelled(subscriber.follow(&deps, node, live, events)).await;
         });

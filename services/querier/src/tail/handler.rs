@@ -89,7 +89,8 @@ async fn begin(
         .max_write_buffer_size(MAX_WAITING_BYTES)
         .on_upgrade(async move |socket| {
             // The server's task for the upgrade ends with the role's scope, not with the request.
-            let (threads, tenant) = (session.tails.parsers.clone(), session.tenant.clone());
+            let threads = session.tails.parsers.clone();
+            let tenant = session.tenant.clone();
             let tail = Box::pin(serve(session, socket, scope.clone()));
             scope.spawn("tail", async move { drop(threads.run(&tenant, || is_long, tail).await) });
         })

@@ -29,7 +29,8 @@ impl Session {
     /// Checks the tenant's limits. Returns the start of the backlog, or Loki's error text.
     pub(super) fn check_limits(&self) -> Result<Timestamp, String> {
         let limits = self.tails.deps.limits.limits(&self.tenant);
-        let (limit, max) = (self.request.limit, limits.max_entries_limit_per_query);
+        let limit = self.request.limit;
+        let max = limits.max_entries_limit_per_query;
         if max > 0 && limit > max {
             return Err(format!(
                 "max entries limit per query exceeded, limit > max_entries_limit_per_query ({limit} > {max})"
@@ -40,9 +41,11 @@ impl Session {
         if limits.max_query_lookback > larch_types::Span::ZERO {
             start = start.max(now.minus(limits.max_query_lookback));
         }
-        let (length, max) = (now.since(start), limits.max_query_length);
+        let length = now.since(start);
+        let max = limits.max_query_length;
         if max > larch_types::Span::ZERO && length > max {
-            let (length, max) = (length.to_go(), max.to_prometheus());
+            let length = length.to_go();
+            let max = max.to_prometheus();
             return Err(format!(
                 "the query time range exceeds the limit (query length: {length}, limit: {max})"
             ));

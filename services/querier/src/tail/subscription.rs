@@ -63,7 +63,8 @@ impl Subscriber {
         let query = &session.request.query;
         let any_of = vec![larch_proto::Selector { matchers: query.matchers.clone() }];
         // New rows can have any timestamp.
-        let (start, end) = (Timestamp::MIN, Timestamp::MAX);
+        let start = Timestamp::MIN;
+        let end = Timestamp::MAX;
         Self {
             context: TenantContext { tenant: session.tenant.clone(), call },
             selection: Selection { any_of, policy: session.policy.clone(), start, end, shard: None },
@@ -89,7 +90,8 @@ impl Subscriber {
         from: Option<WalPoint>,
         missed_for: Option<Duration>,
     ) -> Result<Subscription, CallError> {
-        let (selection, needles) = (self.selection.clone(), self.needles.clone());
+        let selection = self.selection.clone();
+        let needles = self.needles.clone();
         let request = SubscribeRequest { selection, needles, from, missed_for };
         deps.transport.tail(address).subscribe(self.context.clone(), request).await
     }
@@ -104,7 +106,8 @@ impl Subscriber {
     ) {
         let clock = &deps.env.clock;
         let (mut covered, mut subscription) = live.map(|live| (live.covered, live.subscription)).unzip();
-        let (mut last, mut wait) = (None, FIRST_WAIT);
+        let mut last = None;
+        let mut wait = FIRST_WAIT;
         let mut outage = Outage { since: self.began, is_broken: false, is_reported: false };
         loop {
             // The ingester may have restarted on another machine.

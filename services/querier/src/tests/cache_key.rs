@@ -11,7 +11,8 @@ fn row(second: i64, line: &str) -> PushedRow {
 }
 
 fn questions() -> Vec<Question> {
-    let (start, end) = (Timestamp::from_secs(5), Timestamp::from_secs(45));
+    let start = Timestamp::from_secs(5);
+    let end = Timestamp::from_secs(45);
     let metric = r#"sum(count_over_time({app="a"} |= "x" [10s]))"#.to_owned();
     let any_of = vec![selector(r#"{app="a"}"#)];
     vec![

@@ -150,7 +150,8 @@ async fn a_query_with_many_selectors_opens_few_reads_at_once() {
     let harness = Harness::new(vec![stalling()]);
     harness.start();
     let part = |number| format!(r#"count_over_time({{app="a", x!="{number}"}} != "x" [1h])"#);
-    let (query, time) = ((0..20).map(part).collect::<Vec<_>>().join("+"), Timestamp::from_secs(100));
+    let query = (0..20).map(part).collect::<Vec<_>>().join("+");
+    let time = Timestamp::from_secs(100);
     let mut piece = piece(0, &["t"], Question::Metric { query, start: time, end: time, step: Span::ZERO });
     piece.time_left = Duration::from_secs(1);
     assert_eq!(harness.ask(piece).await.1.unwrap_err().kind(), ErrorKind::Timeout);
@@ -164,7 +165,8 @@ async fn a_large_regex_is_not_read_minute_by_minute() {
     let harness = Harness::new(vec![FakeIngester::new(1, Vec::new())]);
     harness.start();
     let query = r#"sum(count_over_time({app="a", x!~`\pL{100}`}[6001s]))"#.to_owned();
-    let (start, end) = (Timestamp::from_secs(6001), Timestamp::from_secs(6001 * 100));
+    let start = Timestamp::from_secs(6001);
+    let end = Timestamp::from_secs(6001 * 100);
     let question = Question::Metric { query, start, end, step: Span::from_secs(6001) };
     harness.ask(piece(0, &["t"], question)).await.1.unwrap();
     let reads = harness.ingesters[0].requests.lock().len();
@@ -178,7 +180,8 @@ async fn queues_share_the_slots() {
     let harness = Harness::new(vec![stalling()]);
     harness.start();
     begin(&harness, 0..2).await;
-    let (other, address): (_, Address) = (Arc::new(FakeQueue::default()), "other:1".parse().unwrap());
+    let other = Arc::new(FakeQueue::default());
+    let address: Address = "other:1".parse().unwrap();
     harness.local.add_work_queue(address.clone(), other.clone());
     harness.members.join(ServiceKind::WorkQueue, NodeId::from_u128(7), address);
     for (queue, pulls) in [(&harness.queue, 2), (&other, 1)] {

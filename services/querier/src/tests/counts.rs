@@ -154,7 +154,8 @@ impl Fixture {
             }
         }
         harness.start();
-        let (mut rows, mut seen) = (Vec::new(), BTreeSet::new());
+        let mut rows = Vec::new();
+        let mut seen = BTreeSet::new();
         for row in sources.iter().flatten() {
             if extent.has(row)
                 && seen.insert((&row.tenant, &row.stream.text, row.timestamp, &row.line, &row.metadata))
@@ -169,8 +170,10 @@ impl Fixture {
         let Extent { tenants, start, end, shard } = self.extent;
         self.last_piece += 1;
         let mut asked = piece(self.last_piece, tenants, question);
-        (asked.start, asked.end) = (Timestamp::from_secs(start), Timestamp::from_secs(end));
-        (asked.shard, asked.max_series) = (shard, max_series);
+        asked.start = Timestamp::from_secs(start);
+        asked.end = Timestamp::from_secs(end);
+        asked.shard = shard;
+        asked.max_series = max_series;
         self.harness.ask(asked).await
     }
 
@@ -218,7 +221,8 @@ impl Fixture {
             );
             return None;
         }
-        let (summary, mut found) = (end.unwrap(), VolumeSums::new());
+        let summary = end.unwrap();
+        let mut found = VolumeSums::new();
         for part in parts {
             let ResultPart::Samples(series) = part else { panic!("{part:?}") };
             for one in series {
@@ -371,7 +375,8 @@ async fn many_streams_are_counted_by_the_index() {
     let mut ask = async |question: Question| {
         id += 1;
         let mut asked = piece(id, &["t"], question);
-        (asked.start, asked.end) = (Timestamp::EPOCH, Timestamp::from_secs(3 * 3600));
+        asked.start = Timestamp::EPOCH;
+        asked.end = Timestamp::from_secs(3 * 3600);
         shown(harness.ask(asked).await)
     };
     let any_of = vec![selector(r#"{app=~".+"}"#)];

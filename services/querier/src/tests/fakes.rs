@@ -44,7 +44,9 @@ pub(super) struct PushedStream {
 
 impl PushedStream {
     pub(super) fn new(labels: Labels) -> Arc<Self> {
-        let (text, id, order) = (labels.canonical(), StreamId::of(&labels), StreamOrder::of(&labels));
+        let text = labels.canonical();
+        let id = StreamId::of(&labels);
+        let order = StreamOrder::of(&labels);
         Arc::new(Self { labels, text, id, order })
     }
 }
@@ -159,7 +161,8 @@ impl FakeIngester {
         }
         self.open.send_modify(|open| *open += 1);
         self.begun.send_modify(|begun| *begun += 1);
-        let (open, sent) = (Open(Arc::clone(&self.open)), Arc::clone(&self.sent));
+        let open = Open(Arc::clone(&self.open));
+        let sent = Arc::clone(&self.sent);
         let stalls = if self.stalls { 1 } else { usize::MAX };
         let rest = if self.stalls { once(pending()).boxed() } else { empty().boxed() };
         let parts = iter(parts).take(stalls).chain(rest);
@@ -174,7 +177,8 @@ impl FakeIngester {
 
 /// Builds a batch from rows.
 pub(super) fn batch_of(rows: &[PushedRow]) -> RowBatch {
-    let (mut batch, mut streams) = (RowBatch::default(), HashMap::new());
+    let mut batch = RowBatch::default();
+    let mut streams = HashMap::new();
     for row in rows {
         let stream = *streams.entry(Arc::as_ptr(&row.stream)).or_insert_with(|| {
             batch.streams.push(row.stream.text.clone());
@@ -223,7 +227,8 @@ fn histogram_of(rows: &[PushedRow], node: NodeId, request: &HistogramRequest) ->
             ..HistogramBatch::default()
         });
         if row.metadata.iter().any(|(name, _)| request.labels.has(name)) {
-            let (start, end) = (Timestamp::from_nanos(end - width), Timestamp::from_nanos(end));
+            let start = Timestamp::from_nanos(end - width);
+            let end = Timestamp::from_nanos(end);
             batch.gaps.push(HistogramGap { stream: 0, start, end, rows: 1 });
         }
         let level = row.level.map(|level| {
@@ -234,8 +239,15 @@ fn histogram_of(rows: &[PushedRow], node: NodeId, request: &HistogramRequest) ->
             }) as u32
         });
         if batch.cells.last().is_none_or(|cell| cell.end.nanos() != end) {
-            let (first, last, end) = (row.timestamp, row.timestamp, Timestamp::from_nanos(end));
-            let (stream, source, rows, bytes, digest, levels) = (0, 0, 0, 0, Some(0), Vec::new());
+            let first = row.timestamp;
+            let last = row.timestamp;
+            let end = Timestamp::from_nanos(end);
+            let stream = 0;
+            let source = 0;
+            let rows = 0;
+            let bytes = 0;
+            let digest = Some(0);
+            let levels = Vec::new();
             batch.cells.push(HistogramCell { stream, source, end, rows, bytes, digest, levels, first, last });
         }
         let cell = batch.cells.last_mut().unwrap();

@@ -41,8 +41,10 @@ impl Harness {
     }
 
     pub(super) fn with(ingesters: Vec<FakeIngester>, config: Config, limits: LimitsSettings) -> Self {
-        let (local, members) = (LocalTransport::new(), Members::default());
-        let (env, registry) = (Env::system(), Registry::default());
+        let local = LocalTransport::new();
+        let members = Members::default();
+        let env = Env::system();
+        let registry = Registry::default();
         let store = Store::new(Backing::memory(), StoreOptions::default(), env.clone(), &registry);
         let catalog = Catalog::new(store.clone(), env.clone(), &registry);
         let segments = Segments::new(catalog, &ChunkStoreSettings::default(), &registry);

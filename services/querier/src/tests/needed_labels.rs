@@ -54,7 +54,8 @@ async fn a_row_with_an_error_keeps_all_labels() {
 /// Two pods have an old and a new row of four bytes each. The old row of one pod is hidden.
 #[tokio::test]
 async fn rows_are_hidden_by_labels_that_the_query_does_not_use() {
-    let (hidden, ago) = (r#"{pod="p"}"#.to_owned(), |hours| now().minus(Span::from_hours(hours)));
+    let hidden = r#"{pod="p"}"#.to_owned();
+    let ago = |hours| now().minus(Span::from_hours(hours));
     let mut rows = Vec::new();
     for labels in [r#"{app="a", pod="p"}"#, r#"{app="a", pod="q"}"#] {
         rows.extend(
@@ -64,7 +65,8 @@ async fn rows_are_hidden_by_labels_that_the_query_does_not_use() {
     for is_deleted in [false, true] {
         let mut harness = Harness::new(vec![FakeIngester::new(1, Vec::new())]);
         if is_deleted {
-            let (id, query) = (DeleteRequestId::from_u128(1), hidden.clone());
+            let id = DeleteRequestId::from_u128(1);
+            let query = hidden.clone();
             harness.planner.deletes.lock().push(PlannedDelete {
                 id,
                 query,

@@ -124,11 +124,13 @@ impl Choices {
 
 fn random_row(choices: &mut Choices, second: i64) -> PushedRow {
     let app = choices.pick(&["a", "b", "c"]);
-    let (name, value) = (choices.pick(&NAMES), choices.pick(&["alice77", "12345678", "error"]));
+    let name = choices.pick(&NAMES);
+    let value = choices.pick(&["alice77", "12345678", "error"]);
     let label = if choices.below(4) == 0 { format!(r#", {name}="{value}""#) } else { String::new() };
     // A chunk with half a surrogate pair is never skipped for a field, so it would hide mistakes.
     let first = if choices.below(6) == 0 { 0 } else { 2 };
-    let (name, (_, spellings)) = (choices.pick(&NAMES), choices.pick(&VALUES[first..]));
+    let name = choices.pick(&NAMES);
+    let (_, spellings) = choices.pick(&VALUES[first..]);
     let mut line = Vec::new();
     for byte in choices.pick(&LINES).bytes() {
         match byte {
@@ -202,7 +204,8 @@ async fn answers_are_the_same_without_skipping() {
     let plain = Harness::new(vec![FakeIngester::new(1, all)]);
     skipping.start();
     plain.start();
-    let (mut skipped, mut skipped_and_found) = (0, 0);
+    let mut skipped = 0;
+    let mut skipped_and_found = 0;
     for number in 0..QUERIES {
         let question = random_question(&mut choices);
         let (want, want_end) = plain.ask(piece(number, &["t"], question.clone())).await;

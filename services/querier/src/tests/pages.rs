@@ -97,7 +97,8 @@ fn question(query: &str, direction: Direction, limit: u64, cursor: Option<RowPla
 }
 
 async fn check(rows: Vec<Copies>, limit: u64, start: prop::sample::Index) {
-    let (states, model) = (States::new(&rows).await, first_copies(&rows));
+    let states = States::new(&rows).await;
+    let model = first_copies(&rows);
     let all = states.read(question(ALL, Direction::Forward, limit, None), None).await;
     assert!(all.iter().map(|(_, line)| line).eq(model.iter().map(|row| &row.line)), "{all:?}");
 

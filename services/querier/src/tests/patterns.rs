@@ -40,7 +40,8 @@ async fn check(harness: Harness, want: [u64; 2]) {
     harness.start();
     let question = Question::Patterns { any_of: vec![selector(r#"{app="a"}"#)], step: Span::from_secs(100) };
     let mut piece = piece(1, &["t"], question);
-    (piece.start, piece.end) = (Timestamp::from_secs(10), Timestamp::from_secs(190));
+    piece.start = Timestamp::from_secs(10);
+    piece.end = Timestamp::from_secs(190);
     let (parts, end) = harness.ask(piece).await;
     end.expect("an answer");
     let [ResultPart::Patterns(patterns)] = parts.as_slice() else { panic!("{parts:?}") };

@@ -40,9 +40,13 @@ pub(super) struct FakePlanner {
 
 impl FakePlanner {
     pub(super) fn new(store: Store, segments: Segments) -> Self {
-        let (live, fresh, scopes) = (Mutex::default(), Mutex::default(), Mutex::default());
-        let (deletes, warnings) = (Mutex::default(), Mutex::default());
-        let (uses_needles, refuses_histograms) = (AtomicBool::new(false), AtomicBool::new(false));
+        let live = Mutex::default();
+        let fresh = Mutex::default();
+        let scopes = Mutex::default();
+        let deletes = Mutex::default();
+        let warnings = Mutex::default();
+        let uses_needles = AtomicBool::new(false);
+        let refuses_histograms = AtomicBool::new(false);
         Self { store, segments, live, fresh, deletes, scopes, warnings, uses_needles, refuses_histograms }
     }
 

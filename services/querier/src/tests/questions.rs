@@ -90,7 +90,8 @@ async fn labels_values_and_series() {
     }
     // Rows outside the range do not count.
     let mut early = piece(90, &["t"], Question::Labels { query: LabelsQuery::Names, any_of: Vec::new() });
-    (early.start, early.end) = (Timestamp::from_secs(120), Timestamp::from_secs(121));
+    early.start = Timestamp::from_secs(120);
+    early.end = Timestamp::from_secs(121);
     assert_eq!(texts(harness.ask(early).await), ["app"]);
     harness.stop().await;
 }

@@ -76,7 +76,8 @@ fn case(line: &str) -> Option<Case> {
         let time = timestamp(param("time")?)?;
         (time.minus(Span::from_hours(1)), time, Steps::at(time), Span::ZERO)
     } else {
-        let (start, end) = (timestamp(param("start")?)?, timestamp(param("end")?)?);
+        let start = timestamp(param("start")?)?;
+        let end = timestamp(param("end")?)?;
         let seconds = param("step").map_or(Some(60.0), |step| step.parse().ok())?;
         let step = Span::from_nanos((seconds * 1e9) as i64);
         (start, end, Steps::range(start, end, step)?.aligned(), step)
@@ -106,7 +107,8 @@ fn case(line: &str) -> Option<Case> {
             (question, (Timestamp::EPOCH, Timestamp::from_secs(10_000_000_000)))
         }
     };
-    let (id, tenant) = (case["id"].as_str()?.to_owned(), tenant.to_owned());
+    let id = case["id"].as_str()?.to_owned();
+    let tenant = tenant.to_owned();
     Some(Case { id, tenant, query, question, params, steps, range })
 }
 
@@ -169,7 +171,8 @@ fn set(pairs: &[Pair]) -> LabelSet {
 /// Joins the parts of an answer.
 fn joined(case: &Case, (parts, end): PieceReport) -> Result<Answer, String> {
     end.map_err(|error| error.text().to_owned())?;
-    let (mut rows, mut samples) = (Vec::new(), Vec::new());
+    let mut rows = Vec::new();
+    let mut samples = Vec::new();
     for part in parts {
         match part {
             ResultPart::Entries(batch) => {
@@ -240,7 +243,8 @@ async fn the_worker_answers_as_the_evaluator_does() {
     ingesters[0].batch = 1000;
     let harness = Harness::new(ingesters);
     harness.start();
-    let (mut asked, mut differences) = (0, Vec::new());
+    let mut asked = 0;
+    let mut differences = Vec::new();
     for line in CASES.lines() {
         let Some(case) = case(line) else { continue };
         asked += 1;

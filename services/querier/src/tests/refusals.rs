@@ -105,7 +105,8 @@ async fn queries_that_cannot_run() {
 async fn stages_that_cannot_be_built() {
     let harness = Harness::new(vec![FakeIngester::new(1, rows())]);
     harness.start();
-    let (at, now) = (Timestamp::from_secs, now());
+    let at = Timestamp::from_secs;
+    let now = now();
     let query = |app: &str| logs(&format!(r#"{{app="{app}"}} |= "a" |~ "(""#));
     let rate = metric(r#"rate({app="7"} |= "a" |~ "(" [1m])"#);
     for (id, question, (start, end), is_refused) in [
@@ -196,7 +197,8 @@ async fn segments_are_not_left_out() {
     let harness = Harness::new(vec![ingester]);
     harness.start();
     let within = |id, start, end| {
-        let (start, end) = (Timestamp::from_secs(start), Timestamp::from_secs(end));
+        let start = Timestamp::from_secs(start);
+        let end = Timestamp::from_secs(end);
         Piece { start, end, ..piece(id, &["t"], logs(r#"{app="1"}"#)) }
     };
     let (kind, text) = failure(&harness, within(1, 0, 51)).await;

@@ -21,7 +21,8 @@ fn logs(query: &str, direction: Direction, limit: u64) -> Question {
 }
 
 fn metric(query: &str) -> Question {
-    let (start, end) = (Timestamp::from_secs(5), Timestamp::from_secs(45));
+    let start = Timestamp::from_secs(5);
+    let end = Timestamp::from_secs(45);
     Question::Metric { query: query.to_owned(), start, end, step: Span::from_secs(10) }
 }
 
@@ -106,7 +107,8 @@ fn pieces() -> Vec<Piece> {
         let whole = piece(pieces.len() as u64, &["t"], question);
         if !is_labels {
             let mut part = Piece { id: larch_proto::PieceId(1000 + pieces.len() as u64), ..whole.clone() };
-            (part.start, part.end) = (Timestamp::from_secs(11), Timestamp::from_secs(23));
+            part.start = Timestamp::from_secs(11);
+            part.end = Timestamp::from_secs(23);
             part.shard = StreamShard::new(1, 2);
             pieces.push(part);
         }
@@ -258,7 +260,8 @@ async fn what_ingesters_handed_over_is_planned() {
     assert_eq!(batch.texts, ["app", "env", "service_name"]);
     // Segments outside the range are not announced.
     let mut early = piece(3, &["t"], logs(r#"{app=~".+"}"#, Direction::Forward, 100));
-    (early.start, early.end) = (Timestamp::from_secs(-10), Timestamp::from_secs(0));
+    early.start = Timestamp::from_secs(-10);
+    early.end = Timestamp::from_secs(0);
     assert_eq!(count(&harness.ask(early).await), 0);
     let scopes = harness.planner.scopes.lock().clone();
     let announced: Vec<usize> = scopes.iter().map(|scope| scope.announced.len()).collect();

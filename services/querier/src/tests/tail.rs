@@ -570,7 +570,8 @@ async fn a_slow_client_loses_rows_and_is_told() {
         pushed += 1;
         stuck = if bytes.get() == before { stuck + 1 } else { 0 };
     }
-    let (mut shown, mut dropped) = (0, 0);
+    let mut shown = 0;
+    let mut dropped = 0;
     let mut known = BTreeMap::new();
     while dropped == 0 {
         let frame = client.frame().await;

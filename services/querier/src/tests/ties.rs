@@ -34,9 +34,11 @@ async fn interleaved(copies: &[i64]) -> Harness {
 
 /// Counts the rows of these seconds, without the end.
 async fn check(harness: &Harness, id: u64, (start, end): (i64, i64), want: f64) -> QueryStatistics {
-    let (query, at) = (r#"sum(count_over_time({app="a"}[200s]))"#.to_owned(), Timestamp::from_secs(200));
+    let query = r#"sum(count_over_time({app="a"}[200s]))"#.to_owned();
+    let at = Timestamp::from_secs(200);
     let mut asked = piece(id, &["t"], Question::Metric { query, start: at, end: at, step: Span::ZERO });
-    (asked.start, asked.end) = (Timestamp::from_secs(start), Timestamp::from_secs(end));
+    asked.start = Timestamp::from_secs(start);
+    asked.end = Timestamp::from_secs(end);
     let (parts, end) = harness.ask(asked).await;
     let statistics = end.unwrap().statistics;
     let [ResultPart::Samples(series)] = parts.as_slice() else { panic!("{parts:?}") };
@@ -94,7 +96,8 @@ async fn rows_that_arrive_between_queries_are_compared() {
 
 /// A reader and a chunk, for tests that fetch no pages.
 pub(crate) fn any_chunk(read: &Read) -> (Arc<Reader>, Arc<ChunkPlace>) {
-    let (deps, deadline) = (Harness::new(Vec::new()).deps, Deadline::after(Duration::from_secs(60)));
+    let deps = Harness::new(Vec::new()).deps;
+    let deadline = Deadline::after(Duration::from_secs(60));
     let reader =
         Reader::new(deps.segments.clone(), "t".parse().unwrap(), read, deps.cpu(), Arc::default(), deadline);
     let (bytes, entry) = build(1, &[row(1)]);

@@ -70,7 +70,8 @@ impl Worker {
 
     fn spawn_pull(&self, address: Address, share: u32, scope: &Scope) -> Pull {
         let pull = Pull { scope: scope.child(), share: watch::Sender::new(share) };
-        let (worker, inner) = (self.clone(), pull.scope.clone());
+        let worker = self.clone();
+        let inner = pull.scope.clone();
         let share = pull.share.subscribe();
         // Spawned in the outer scope, so that closing that scope waits for the stream.
         scope.spawn("querier pull", async move { worker.pull(&address, share, inner).await });

@@ -28,7 +28,8 @@ impl Worker {
     pub(super) async fn pull(&self, address: &Address, mut share: watch::Receiver<u32>, scope: Scope) {
         let queue = self.deps.queues.work_queue(address);
         let backoff = &self.deps.config.worker.grpc_client_config.backoff_config;
-        let (shortest, longest) = (backoff.min_period.to_std(), backoff.max_period.to_std());
+        let shortest = backoff.min_period.to_std();
+        let longest = backoff.max_period.to_std();
         let mut wait = shortest;
         loop {
             let concurrency = *share.borrow_and_update();

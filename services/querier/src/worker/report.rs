@@ -112,7 +112,8 @@ impl Worker {
         let deadline = call.deadline;
         // The waits inside end first, because their errors say who did not answer.
         let call = CallContext { deadline: deadline.before_reply(), ..call };
-        let (mut task, question) = (Task::new(&self.deps, piece, call, cpu)?, piece.question.clone());
+        let mut task = Task::new(&self.deps, piece, call, cpu)?;
+        let question = piece.question.clone();
         let is_long = question_bytes(&question) > LONG_QUERY_BYTES;
         // Boxed, because the future has the state of every kind of question.
         let work = Box::pin(async move { answer(&mut task, &question, &output).await });
@@ -127,7 +128,8 @@ impl Worker {
         let status = end.as_ref().map_or_else(|error| error.kind().http(), |_| 200);
         self.deps.metrics.query_latency.with([kind, &status.to_string()]).observe_duration(took);
         let statistics = end.as_ref().map(|done| done.statistics).unwrap_or_default();
-        let (query, error) = (question_text(&piece.question), end.as_ref().err().map(CallError::text));
+        let query = question_text(&piece.question);
+        let error = end.as_ref().err().map(CallError::text);
         info!(
             component = "querier",
             org_id = tenants(piece),

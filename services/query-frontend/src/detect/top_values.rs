@@ -39,7 +39,8 @@ pub(crate) fn rank_fields(
     request: &FieldsRequest,
     stop: &StopFlag,
 ) -> TopFields {
-    let (selection, baseline) = (merge(selection, stop), baseline.map(|batches| merge(batches, stop)));
+    let selection = merge(selection, stop);
+    let baseline = baseline.map(|batches| merge(batches, stop));
     let mut ranked = Vec::with_capacity(selection.fields.len());
     for (name, field) in selection.fields.into_iter().take_while(|_| !stop.is_set()) {
         ranked.push(rank_values(name, field, selection.rows, baseline.as_ref(), request.limit as usize));
@@ -90,7 +91,8 @@ fn rank_values(
     let MergedField { sources, json_path, rows, values, max_error } = field;
     let absent = MergedField::default();
     let before = baseline.map(|baseline| baseline.fields.get(&name).unwrap_or(&absent));
-    let (kind, distinct) = (common_kind(&values).name(), values.len() as u64);
+    let kind = common_kind(&values).name();
+    let distinct = values.len() as u64;
     let share = |rows: u64, all: u64| rows as f64 / all.max(1) as f64;
     let mut ranked = Vec::with_capacity(values.len());
     for (value, rows) in values {
@@ -191,7 +193,8 @@ mod tests {
     fn compares_with_the_baseline() {
         let baseline =
             |max_error| batch(100, &[("version", max_error, &[("a", 60)]), ("took", 0, &[("1", 70)])]);
-        let (version, took) = ("version string Some(2) b=4", "took float None 1.5=3");
+        let version = "version string Some(2) b=4";
+        let took = "took float None 1.5=3";
         check("limit=1", Some(baseline(0)), &[version, took, "id string Some(1) x=1"]);
         check("limit=1", Some(baseline(40)), &[took, version, "id string Some(1) x=1"]);
     }

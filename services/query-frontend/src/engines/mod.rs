@@ -132,7 +132,8 @@ impl Slot<'_> {
     }
 
     fn forget_memory(&self) {
-        let (id, mut all) = (self.process_id.swap(0, Ordering::Relaxed), self.engines.memory.lock());
+        let id = self.process_id.swap(0, Ordering::Relaxed);
+        let mut all = self.engines.memory.lock();
         all.entry(self.tenant.clone()).or_default().remove(&id);
         all.retain(|_, statements| !statements.is_empty());
     }

@@ -47,7 +47,8 @@ async fn detect_fields(
     field_query: FieldQuery,
 ) -> Result<FieldDetector, ReadError> {
     let expr = Expr::Log(parse_log(&params.query)?);
-    let (bounds, limit) = (params.bounds, params.line_limit);
+    let bounds = params.bounds;
+    let limit = params.line_limit;
     let logged = QueryParams::new(QueryType::DetectedFields, &params.query, bounds);
     execution.record.params = Some(QueryParams { limit, ..logged });
     execution.check_log_query(&expr, &params.query, limit)?;

@@ -31,7 +31,8 @@ async fn receive(frontend: &Frontend, request: Request) -> Result<Response, Read
         frontend.tenancy.read_access(request.headers(), request.extensions()).map(|access| access.tenants);
     let tenants: TenantSet = tenants.or_else(|error| NO_TENANT.parse().map_err(|_| error))?;
     let raw = RawRequest::receive(frontend, &tenants, request).await?;
-    let (memory, bytes) = (Arc::clone(&raw.memory), raw.parameter_bytes());
+    let memory = Arc::clone(&raw.memory);
+    let bytes = raw.parameter_bytes();
     run_request(frontend, &tenants, &memory, bytes, async move { answer(&raw) }).await
 }
 

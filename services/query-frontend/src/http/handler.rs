@@ -33,7 +33,8 @@ async fn receive(
     let access = read_access(&frontend, &request)?;
     let tenants = access.tenants.clone();
     let raw = RawRequest::receive(&frontend, &tenants, request).await?;
-    let (memory, bytes) = (Arc::clone(&raw.memory), raw.parameter_bytes() + access.policy_bytes());
+    let memory = Arc::clone(&raw.memory);
+    let bytes = raw.parameter_bytes() + access.policy_bytes();
     let work = Box::pin(answer(Arc::clone(&frontend), endpoint, access, raw));
     run_request(&frontend, &tenants, &memory, bytes, work).await
 }

@@ -58,7 +58,8 @@ impl RawRequest {
         request: Request,
     ) -> Result<Self, ReadError> {
         let (parts, frames) = request.into_parts();
-        let (memory, mut body) = (frontend.new_budget(paying_tenant(tenants)), Vec::new());
+        let memory = frontend.new_budget(paying_tenant(tenants));
+        let mut body = Vec::new();
         let content_type = read_header(&parts.headers, CONTENT_TYPE);
         let media_type = content_type.split(';').next().unwrap_or_default().trim();
         if parts.method == Method::POST

@@ -41,12 +41,14 @@ pub(super) async fn context(execution: &mut Execution<'_>) -> Result<JsonBody, R
     let ContextRequest { query, cursor, before, after, is_one_stream } =
         ContextRequest::read(&execution.request.form)?;
     let expr = Expr::Log(LogExpr { matchers: parse_selector(&query)?, pipeline: Vec::new() });
-    let (before_limit, after_limit) = (lower_limit(execution, before), lower_limit(execution, after));
+    let before_limit = lower_limit(execution, before);
+    let after_limit = lower_limit(execution, after);
     let length = execution.limits.length;
     let reach = if length > Span::ZERO { length.min(CONTEXT_REACH) } else { CONTEXT_REACH };
-    let (start, end) = (cursor.timestamp(), cursor.timestamp().plus(Span::from_nanos(1)));
-    let (earlier, later) =
-        (Bounds { start: end.minus(reach), end }, Bounds { start, end: start.plus(reach) });
+    let start = cursor.timestamp();
+    let end = cursor.timestamp().plus(Span::from_nanos(1));
+    let earlier = Bounds { start: end.minus(reach), end };
+    let later = Bounds { start, end: start.plus(reach) };
     let both = Bounds { start: earlier.start, end: later.end };
     let mut reader =
         PageReader::new(execution, expr, &query, both, before_limit.saturating_add(after_limit))?;

@@ -31,7 +31,8 @@ impl Queries for RuleQueries {
     ) -> Result<InstantResponse, CallError> {
         let frontend = &self.0;
         let read = read_request(frontend, context, &request)?;
-        let (tenants, memory) = (read.access.tenants.clone(), Arc::clone(&read.memory));
+        let tenants = read.access.tenants.clone();
+        let memory = Arc::clone(&read.memory);
         let bytes = request.query.len();
         let work = Box::pin(answer(Arc::clone(frontend), read, request));
         let found = run_request(frontend, &tenants, &memory, bytes, work).await;
@@ -41,7 +42,8 @@ impl Queries for RuleQueries {
     async fn sql(&self, context: TenantContext, request: InstantRequest) -> Result<SqlResponse, CallError> {
         let frontend = &self.0;
         let read = read_request(frontend, context, &request)?;
-        let (tenants, memory) = (read.access.tenants.clone(), Arc::clone(&read.memory));
+        let tenants = read.access.tenants.clone();
+        let memory = Arc::clone(&read.memory);
         let bytes = COSTLY_PARAMETERS + request.query.len();
         let work = Box::pin(answer_statement(Arc::clone(frontend), read, request));
         let found = run_request(frontend, &tenants, &memory, bytes, work).await;
@@ -54,13 +56,16 @@ async fn answer_statement(
     read: ReadRequest,
     request: InstantRequest,
 ) -> Result<SqlResponse, ReadError> {
-    let (text, now_ns, format) = (request.query, request.time.nanos(), Format::Json.into());
+    let text = request.query;
+    let now_ns = request.time.nanos();
+    let format = Format::Json.into();
     let params = SqlRequest {
         statement: Statement { text, now_ns, format, ..Statement::default() },
         start: None,
         end: None,
     };
-    let (mut execution, mut table) = (Execution::begin(&frontend, &read, "sql"), b"{".to_vec());
+    let mut execution = Execution::begin(&frontend, &read, "sql");
+    let mut table = b"{".to_vec();
     let ran = run_statement(&mut execution, &params, Sink::Rule(&mut table)).await;
     execution.record.finish(ran.as_ref().map_or_else(|error| error.kind().http(), |_| 200));
     table.push(b'}');

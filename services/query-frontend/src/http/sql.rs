@@ -43,8 +43,10 @@ pub(super) async fn sql(State(frontend): State<Arc<Frontend>>, request: Request)
 async fn receive(frontend: Arc<Frontend>, request: Request) -> Result<Response, ReadError> {
     let access = read_access(&frontend, &request)?;
     let raw = RawRequest::receive(&frontend, &access.tenants, request).await?;
-    let ((sender, mut parts), (finish, finished)) = (mpsc::channel(WAITING_PARTS), oneshot::channel());
-    let (tenants, memory) = (access.tenants.clone(), Arc::clone(&raw.memory));
+    let (sender, mut parts) = mpsc::channel(WAITING_PARTS);
+    let (finish, finished) = oneshot::channel();
+    let tenants = access.tenants.clone();
+    let memory = Arc::clone(&raw.memory);
     let bytes = COSTLY_PARAMETERS + raw.parameter_bytes() + access.policy_bytes();
     let work = Box::pin(answer(Arc::clone(&frontend), access, raw, sender.clone()));
     let scope = frontend.scope.get().cloned().ok_or(ReadError::Cancelled)?;

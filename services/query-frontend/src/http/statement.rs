@@ -46,13 +46,16 @@ pub(super) async fn run_statement(
     request: &SqlRequest,
     mut sink: Sink<'_>,
 ) -> Result<Option<Bounds>, ReadError> {
-    let (frontend, read, text) = (execution.frontend, execution.request, &request.statement.text);
+    let frontend = execution.frontend;
+    let read = execution.request;
+    let text = &request.statement.text;
     execution.record.params =
         Some(QueryParams::new(QueryType::Sql, text, Bounds { start: read.now, end: read.now }));
     check_statement(text, &execution.limits, &read.tags)?;
     let slot =
         frontend.engines.wait_for_slot(paying_tenant(&read.access.tenants), execution.time_left()).await?;
-    let (time_left, timeout) = (execution.time_left(), SqlError::Timeout(execution.limits.timeout));
+    let time_left = execution.time_left();
+    let timeout = SqlError::Timeout(execution.limits.timeout);
     let running = Box::pin(serve_engine(execution, &slot, request, &mut sink));
     let scans = match tokio::time::timeout(time_left, select(running, pin!(slot.watch_memory()))).await {
         Ok(Either::Left((Err(ReadError::TimedOut), _))) | Err(_) => return Err(timeout.into()),

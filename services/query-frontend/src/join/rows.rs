@@ -23,14 +23,16 @@ pub(crate) fn merge_rows(
     let mut orders: Vec<StreamOrder> = Vec::new();
     for batch in results.iter_mut().flat_map(|piece| std::mem::take(&mut piece.entries)) {
         let EntryBatch { streams, labels, entries, .. } = batch;
-        let (first_stream, first_labels) = (index(merged.streams.len()), index(merged.labels.len()));
+        let first_stream = index(merged.streams.len());
+        let first_labels = index(merged.labels.len());
         for stream in streams {
             orders.push(order_of(&stream, has_several_tenants)?);
             merged.streams.push(stream);
         }
         merged.labels.extend(labels);
         for entry in entries {
-            let (stream, labels) = (entry.stream + first_stream, entry.labels + first_labels);
+            let stream = entry.stream + first_stream;
+            let labels = entry.labels + first_labels;
             merged.entries.push(ResultEntry { stream, labels, ..entry });
         }
     }

@@ -149,7 +149,8 @@ impl QueryRecord {
         }
         let millis = |time: Duration| time.as_secs_f64() * 1000.0;
         let busy = Duration::from_nanos(self.statistics.cost.run_ns);
-        let (busy, duration) = (millis(busy), millis(self.elapsed()));
+        let busy = millis(busy);
+        let duration = millis(self.elapsed());
         Some(format!("querier_wall_time;dur={busy}, response_time;dur={duration}"))
     }
 
@@ -249,7 +250,8 @@ impl QueryRecord {
 
     fn count(&self, params: &QueryParams, status: &str, duration: Duration) {
         let metrics = &self.observer.metrics;
-        let (query_type, range) = (params.query_type.name(), params.range_type());
+        let query_type = params.query_type.name();
+        let range = params.range_type();
         metrics.latency.with([status, query_type, range]).observe_duration(duration);
         let is_sharded = if self.statistics.shards > 0 { "true" } else { "false" };
         let speed_labels = [status, query_type, range, latency_type(duration), is_sharded];

@@ -46,7 +46,8 @@ impl QueryUsage {
     /// Pieces do not report their bytes by tenant, so several tenants pay equal shares.
     pub(crate) fn count(&self, meter: &UsageMeter, now: Timestamp, query: &str, duration: Duration) {
         let target = self.target.lock();
-        let (scanned, payers) = (self.scanned.load(Ordering::Relaxed), target.tenants.len() as u64);
+        let scanned = self.scanned.load(Ordering::Relaxed);
+        let payers = target.tenants.len() as u64;
         let text = if self.names_several_tenants { SHARED_QUERY } else { query };
         for (place, tenant) in (0..).zip(&target.tenants) {
             let bytes = scanned / payers + u64::from(place < scanned % payers);

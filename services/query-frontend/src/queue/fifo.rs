@@ -75,7 +75,9 @@ mod tests {
     #[test]
     fn owners_take_turns() {
         let mut fifo = Fifo::default();
-        let (a, b, c): (Arc<str>, Arc<str>, Arc<str>) = ("a".into(), "b".into(), "c".into());
+        let a: Arc<str> = "a".into();
+        let b: Arc<str> = "b".into();
+        let c: Arc<str> = "c".into();
         for id in [1, 2, 3] {
             fifo.push(&a, id, QueuePosition::Back);
         }
@@ -92,7 +94,8 @@ mod tests {
     #[test]
     fn skips_owners_that_are_not_allowed() {
         let mut fifo = Fifo::default();
-        let (a, b): (Arc<str>, Arc<str>) = ("a".into(), "b".into());
+        let a: Arc<str> = "a".into();
+        let b: Arc<str> = "b".into();
         fifo.push(&a, 1, QueuePosition::Back);
         fifo.push(&a, 2, QueuePosition::Back);
         fifo.push(&b, 3, QueuePosition::Back);
@@ -104,7 +107,8 @@ mod tests {
     #[test]
     fn removed_pieces_are_not_served() {
         let mut fifo = Fifo::default();
-        let (a, b): (Arc<str>, Arc<str>) = ("a".into(), "b".into());
+        let a: Arc<str> = "a".into();
+        let b: Arc<str> = "b".into();
         fifo.push(&a, 1, QueuePosition::Back);
         fifo.push(&b, 2, QueuePosition::Back);
         fifo.push(&b, 3, QueuePosition::Back);

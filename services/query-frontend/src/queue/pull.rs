@@ -84,7 +84,8 @@ impl Drop for Pull {
     /// After its deadline, the worker opens a new stream and keeps its pieces. If the stream ends earlier,
     /// the worker is gone.
     fn drop(&mut self) {
-        let (reconnects, now) = (self.deadline.has_passed(), self.queue.now());
+        let reconnects = self.deadline.has_passed();
+        let now = self.queue.now();
         self.queue.change(|scheduler| scheduler.leave(self.worker, self.number, reconnects, now));
     }
 }

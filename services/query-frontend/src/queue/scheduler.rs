@@ -204,7 +204,8 @@ impl Scheduler {
             false => workers.keys().chain(disconnected.keys()).copied().collect(),
         };
         fifo.pop(|owner| {
-            let (share, tenant) = (shares.get(owner).copied().unwrap_or_default(), paying_tenant(owner));
+            let share = shares.get(owner).copied().unwrap_or_default();
+            let tenant = paying_tenant(owner);
             let own = running.get(tenant).copied().unwrap_or(0);
             let has_room = if worker.has_free_slot() {
                 let is_dominant = worker.concurrency >= MIN_SHARED_CONCURRENCY

@@ -79,11 +79,13 @@ mod tests {
 
     #[test]
     fn a_new_worker_changes_few_shares() {
-        let (few, more) = (nodes(20), nodes(21));
+        let few = nodes(20);
+        let more = nodes(21);
         let share = Share { max_workers: 5, max_fraction: 0.0 };
         let mut chosen = std::collections::BTreeSet::new();
         for owner in ["a", "b", "c", "d", "e", "f", "g", "h"] {
-            let (before, after) = (of(share, owner, &few), of(share, owner, &more));
+            let before = of(share, owner, &few);
+            let after = of(share, owner, &more);
             assert!(before.iter().filter(|node| !after.contains(node)).count() <= 1, "{owner}");
             chosen.insert(before);
         }

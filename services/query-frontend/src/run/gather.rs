@@ -71,7 +71,8 @@ pub(super) async fn gather(
 ) -> Result<PieceResult, PieceFailure> {
     let mut result = PieceResult::default();
     let mut reserved = MemoryReservation { memory, bytes: 0 };
-    let (mut since, last) = (Instant::now(), Instant::now() + deadline.time_left() + REPORT_GRACE);
+    let mut since = Instant::now();
+    let last = Instant::now() + deadline.time_left() + REPORT_GRACE;
     loop {
         let part = match timeout_at(last, ticket.next()).await.ok().flatten() {
             None if deadline.has_passed() => {

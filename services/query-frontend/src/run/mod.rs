@@ -106,7 +106,8 @@ impl Runner {
         let pieces = std::mem::take(&mut job.pieces);
         // An earlier job of the same query may have used up the budget.
         job.authority.charge(0).map_err(ReadError::Budget)?;
-        let (mut series, count) = (SeriesCount::of(&pieces), pieces.len());
+        let mut series = SeriesCount::of(&pieces);
+        let count = pieces.len();
         let mut running = Vec::with_capacity(pieces.len());
         for (index, piece) in pieces.into_iter().enumerate() {
             let answer = self.run_piece(&job, piece);
@@ -157,7 +158,8 @@ impl Runner {
         piece.cached_key = lookup.as_ref().and_then(CacheLookup::data_hash);
         let arrived = self.queue.now();
         loop {
-            let (run, flight_memory) = (self.piece_run(job, piece.clone()), Arc::clone(&memory));
+            let run = self.piece_run(job, piece.clone());
+            let flight_memory = Arc::clone(&memory);
             let lookup = lookup.clone();
             let (answer, is_own) = self.flights.enter(&key, move || async move {
                 let result = run.run(&flight_memory).await?;

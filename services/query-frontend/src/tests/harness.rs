@@ -74,7 +74,8 @@ pub(super) fn with_default_frontend(test: impl AsyncFnOnce(TestFrontend)) -> sim
 }
 
 fn build(options: TestOptions, world: sim::World) -> TestFrontend {
-    let (metrics, local) = (Registry::default(), LocalTransport::new());
+    let metrics = Registry::default();
+    let local = LocalTransport::new();
     let dir = world.wal_dir.clone();
     let backing = Backing::other(Arc::new(world.store.clone()));
     let store = Store::new(backing, StoreOptions::default(), world.env.clone(), &metrics);
@@ -99,7 +100,9 @@ fn build(options: TestOptions, world: sim::World) -> TestFrontend {
     };
     let service = with_config(options.config).build(&host).expect("a frontend");
     let scope = Scope::default();
-    let (router, modules, estimate) = (service.http, service.modules, Arc::default());
+    let router = service.http;
+    let modules = service.modules;
+    let estimate = Arc::default();
     TestFrontend { world, router, host, metrics, modules, scope, estimate }
 }
 
@@ -147,7 +150,8 @@ impl TestFrontend {
 
     pub(super) async fn ask(&self, request: Request<Body>) -> Answer {
         let response = self.respond(request).await;
-        let (status, headers) = (response.status().as_u16(), response.headers().clone());
+        let status = response.status().as_u16();
+        let headers = response.headers().clone();
         let body = response.into_body().collect().await.expect("a body").to_bytes().to_vec();
         Answer { status, headers, body }
     }
@@ -169,9 +173,12 @@ impl TestFrontend {
 
     /// Starts a worker. It records its pieces and cancellations.
     pub(super) fn worker(&self, node: u128, concurrency: u32, answer: impl Responder) -> Arc<Worker> {
-        let (node, estimate) = (NodeId::from_u128(node), Arc::clone(&self.estimate));
+        let node = NodeId::from_u128(node);
+        let estimate = Arc::clone(&self.estimate);
         let worker = Arc::new(Worker { node, seen: Mutex::default(), estimate });
-        let (queue, scope, seen) = (self.queue(), self.scope.clone(), Arc::clone(&worker));
+        let queue = self.queue();
+        let scope = self.scope.clone();
+        let seen = Arc::clone(&worker);
         let answer: Arc<dyn Responder> = Arc::new(answer);
         self.scope.spawn("worker", async move { seen.work(queue, scope, concurrency, answer).await });
         worker
@@ -265,7 +272,8 @@ impl Worker {
                         Reply::Parts(parts) => parts.into_iter().map(Ok).collect(),
                         Reply::Failure(error) => vec![Err(error)],
                     };
-                    let (queue, worker) = (Arc::clone(&queue), Arc::clone(&self));
+                    let queue = Arc::clone(&queue);
+                    let worker = Arc::clone(&self);
                     scope.spawn("report", async move { worker.report(&*queue, piece.id, parts).await });
                 }
             }

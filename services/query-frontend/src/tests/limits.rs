@@ -73,7 +73,8 @@ fn clamps_ranges_to_the_lookback() {
         let worker = frontend.worker(1, 1, nothing);
         let now = frontend.world.env.clock.now();
         let seconds = |back: i64| (now.nanos() / 1_000_000_000 - back).to_string();
-        let (old, older) = (seconds(7200), seconds(9000));
+        let old = seconds(7200);
+        let older = seconds(9000);
         for (path, query, want) in [
             (RANGE, LOGS, "\"streams\",\"result\":[]"),
             (RANGE, RATE, "\"matrix\",\"result\":[]"),

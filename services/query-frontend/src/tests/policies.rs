@@ -89,7 +89,8 @@ fn scanning(_: &Piece) -> Reply {
 #[test]
 fn all_pieces_have_the_policy_of_each_tenant() {
     with_default_frontend(async |frontend| {
-        let (worker, dev) = (frontend.worker(1, 1, nothing), caller(Some("dev")));
+        let worker = frontend.worker(1, 1, nothing);
+        let dev = caller(Some("dev"));
         let loki = "query_range labels label/app/values series index/stats index/shards index/volume \
                     index/volume_range patterns detected_labels detected_fields detected_field/a/values";
         let paths = loki.split(' ').map(|path| format!("/loki/api/v1/{path}"));
@@ -116,7 +117,8 @@ fn all_pieces_have_the_policy_of_each_tenant() {
 fn only_equal_policies_share_runs_and_cached_results() {
     with_cache(async |frontend| {
         let worker = frontend.worker(1, 4, stored(Arc::new(AtomicU32::new(1))));
-        let (target, callers) = (target(RANGE, LOGS, 200), [None, Some("dev"), Some("test")].map(caller));
+        let target = target(RANGE, LOGS, 200);
+        let callers = [None, Some("dev"), Some("test")].map(caller);
         join_all(callers.iter().map(|caller| ask_as(&frontend, caller, "acme", &target))).await;
         let mut seen = Vec::from_iter(worker.pieces().iter().map(policies_of));
         seen.sort();
@@ -142,7 +144,8 @@ fn figures(value: &Value, name: &str) -> Vec<String> {
 fn restricted_callers_see_no_scans_but_pay_for_them() {
     with_default_frontend(async |frontend| {
         frontend.worker(1, 1, scanning);
-        let (all, dev) = (caller(None), caller(Some("dev")));
+        let all = caller(None);
+        let dev = caller(Some("dev"));
         let reads =
             [(RANGE, LOGS), (RANGE, RATE), ("/larch/api/v1/rows", LOGS), ("/larch/api/v1/fields", LOGS)];
         for (path, query) in reads {

@@ -32,7 +32,8 @@ fn difference(case: &Value, status: u16, text: &str) -> Option<String> {
         Ok(found) => found,
         Err(error) => return Some(format!("{error}: {text}")),
     };
-    let (data, wanted) = (&found["data"], &want["body"]["data"]);
+    let data = &found["data"];
+    let wanted = &want["body"]["data"];
     let agrees = if wanted.is_string() { data == wanted } else { data["resultType"] == wanted["resultType"] };
     (!agrees).then(|| format!("{data}, wanted {wanted}"))
 }
@@ -55,7 +56,8 @@ fn parse_errors_and_formatted_queries() {
                 .iter()
                 .map(|(name, value)| (name.as_str(), value.as_str().expect("one value")))
                 .collect();
-            let (path, tenant) = (case["path"].as_str().expect("a path"), case["tenant"].as_str());
+            let path = case["path"].as_str().expect("a path");
+            let tenant = case["tenant"].as_str();
             let answer = frontend.get_as(tenant.expect("a tenant"), path, &parameters, &[]).await;
             if let Some(difference) = difference(&case, answer.status, answer.text()) {
                 differences.push(format!("{}: {difference}", case["id"]));

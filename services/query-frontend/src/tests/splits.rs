@@ -47,7 +47,8 @@ fn rows_of(piece: &Piece) -> Reply {
     }
     for minute in minutes {
         for place in 0..streams.len() as u32 {
-            let (timestamp, line) = (Timestamp::from_secs(minute), bytes::Bytes::from(minute.to_string()));
+            let timestamp = Timestamp::from_secs(minute);
+            let line = bytes::Bytes::from(minute.to_string());
             batch.entries.push(ResultEntry { stream: place, labels: place, timestamp, line });
         }
     }
@@ -171,7 +172,8 @@ fn intervals_continue_across_pieces() {
 fn samples_of(piece: &Piece) -> Reply {
     let Question::Metric { query, start, end, step } = &piece.question else { panic!("no metric question") };
     assert!(!query.contains("rate"), "{query}");
-    let (mut steps, mut values) = (Vec::new(), Vec::new());
+    let mut steps = Vec::new();
+    let mut values = Vec::new();
     let mut time = *start;
     while time <= *end {
         steps.push(steps.len() as u32);

@@ -14,7 +14,8 @@ pub(crate) async fn prepare(
     id: &GroupId,
     group: Arc<RuleGroup>,
 ) -> Result<PreparedGroup, String> {
-    let (inner, inner_id) = (Arc::clone(ruler), id.clone());
+    let inner = Arc::clone(ruler);
+    let inner_id = id.clone();
     let prepared =
         ruler.loaders.run(&id.tenant, move |is_stopped| compile(&inner, &inner_id, group, is_stopped));
     prepared.await.map_err(|error| error.to_string())?
@@ -34,7 +35,8 @@ fn compile(
         disabled: Some(Suspension { reason, until, lacks_memory }),
     };
     if let Some(crashes) = ruler.crashes.disabling(fingerprint) {
-        let (count, until) = (crashes.count, crashes.pause_end());
+        let count = crashes.count;
+        let until = crashes.pause_end();
         let reason = format!(
             "the group is disabled until {until}, because it was running during {count} crashes of the ruler; any \
              change of the group enables it at once"

@@ -104,7 +104,8 @@ impl<'a> Evaluator<'a> {
     /// The result of the statement.
     async fn rows(&self, rule: &RuleProgram, time: Timestamp) -> Result<QueryResult, RuleFailure> {
         let json = self.wait_for(self.ruler.queries.sql(self.origin(rule), &rule.query, time)).await?;
-        let (mut memory, kind) = (self.ruler.memory.of(&self.group.id.tenant), rule.kind);
+        let mut memory = self.ruler.memory.of(&self.group.id.tenant);
+        let kind = rule.kind;
         pay(&mut memory, table_bytes(&json))?;
         Ok(self.compute(memory, move |_, _, budget| Ok(read_table(&json, kind, budget)?)).await?.0)
     }
@@ -155,13 +156,15 @@ impl<'a> Evaluator<'a> {
     }
 
     fn origin<'r>(&'r self, rule: &'r RuleProgram) -> QueryOrigin<'r> {
-        let (tenant, sources) = (&self.group.id.tenant, &self.group.group().source_tenants);
+        let tenant = &self.group.id.tenant;
+        let sources = &self.group.group().source_tenants;
         QueryOrigin { tenant, sources, rule: &rule.name, kind: rule.kind }
     }
 
     /// Runs a query when it is the tenant's turn.
     async fn wait_for<T>(&self, query: impl Future<Output = Result<T, CallError>>) -> Result<T, RuleFailure> {
-        let (ruler, scope) = (self.ruler, &self.group.scope);
+        let ruler = self.ruler;
+        let scope = &self.group.scope;
         let turn = ruler.query_slots.turn(&self.group.id.tenant);
         let _turn = scope.until_cancelled(turn).await.ok_or(WorkError::Cancelled)?;
         // The scope cancels only the query, so that a clean stop waits until the mark is removed.
@@ -212,7 +215,8 @@ impl<'a> Evaluator<'a> {
         memory: Memory,
         work: impl FnOnce(&Ruler, &RunningGroup, &mut RuleBudget<'_>) -> Result<T, RuleFailure> + Send + 'static,
     ) -> Result<(T, Memory), RuleFailure> {
-        let (ruler, group) = (Arc::clone(self.ruler), Arc::clone(self.group));
+        let ruler = Arc::clone(self.ruler);
+        let group = Arc::clone(self.group);
         let done =
             self.ruler.evaluators.run_in(&self.group.scope, &self.group.id.tenant, move |is_stopped| {
                 let _mark = ruler.crashes.mark(group.fingerprint);

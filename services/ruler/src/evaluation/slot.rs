@@ -53,7 +53,9 @@ pub(super) async fn evaluate(
 ) {
     let begun = ruler.env.clock.monotonic();
     let mut evaluator = Evaluator::new(ruler, group, now);
-    let (mut samples, mut transitions, mut series) = (0, Vec::new(), Vec::new());
+    let mut samples = 0;
+    let mut transitions = Vec::new();
+    let mut series = Vec::new();
     for (index, (rule, kept)) in group.program.rules.iter().zip(&mut progress.kept).enumerate() {
         if group.scope.until_cancelled(ruler.env.sleep(ruler.jitter(&rule.query))).await.is_none() {
             break;
@@ -79,7 +81,8 @@ pub(super) async fn evaluate(
         let took = ruler.env.clock.monotonic().since(begun);
         {
             let mut status = group.status.lock();
-            (status.evaluated_at, status.took) = (Some(now), took.max(Duration::from_nanos(1)));
+            status.evaluated_at = Some(now);
+            status.took = took.max(Duration::from_nanos(1));
         }
         publish(ruler, group, now, series, &mut progress.last_save).await;
         observe(ruler, group, now, took, samples);
@@ -121,10 +124,12 @@ fn report(
     }
     let mut status = group.status.lock();
     let status = &mut status.rules[index];
-    (status.evaluated_at, status.took) = (Some(now), took);
+    status.evaluated_at = Some(now);
+    status.took = took;
     match result {
         Ok(outcome) => {
-            (status.health, status.last_error) = (Health::Good, String::new());
+            status.health = Health::Good;
+            status.last_error = String::new();
             debug!(group = %group.id, rule = rule.name, samples = outcome.samples, "evaluated rule");
             outcome
         }
@@ -132,7 +137,8 @@ fn report(
             let error: String = failure.to_string().chars().take(MAX_ERROR_CHARS).collect();
             warn!(group = %group.id, rule = rule.name, %error, "cannot evaluate rule");
             ruler.metrics.groups.failures.with(labels).inc();
-            (status.health, status.last_error) = (Health::Bad, error);
+            status.health = Health::Bad;
+            status.last_error = error;
             // Only a successful evaluation removes resolved alerts, and their memory may prevent one.
             if let RuleFailure::Rule(RuleError::OverBudget(OverBudget::Memory(_) | OverBudget::Pool(_))) =
                 failure
@@ -159,9 +165,11 @@ async fn publish(
         ruler.metrics.state_failures.inc();
         warn!(group = %group.id, %error, "cannot store the states of alerts; a restart would forget them");
     }
-    let (inner, inner_group) = (Arc::clone(ruler), Arc::clone(group));
+    let inner = Arc::clone(ruler);
+    let inner_group = Arc::clone(group);
     let sent = ruler.evaluators.run_in(&group.scope, &group.id.tenant, move |_| {
-        let (ruler, group) = (inner, inner_group);
+        let ruler = inner;
+        let group = inner_group;
         let _mark = ruler.crashes.mark(group.fingerprint);
         notify(&ruler, &group, now);
         // The alerts of failed rules go on, and so must their series.

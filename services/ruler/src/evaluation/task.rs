@@ -32,7 +32,8 @@ pub(crate) async fn start(
     let group = Arc::new(RunningGroup::new(id, prepared, schedule, has_label, scope.child()));
     if let Some(disabled) = &group.disabled {
         for rule in &mut group.status.lock().rules {
-            (rule.health, rule.last_error) = (Health::Bad, disabled.reason.clone());
+            rule.health = Health::Bad;
+            rule.last_error = disabled.reason.clone();
         }
         return group;
     }

@@ -157,7 +157,8 @@ impl AlertStore {
             }
             Err(error) => return Err(error.into()),
         };
-        let (inner, tolerance) = (Arc::clone(group), self.outage_tolerance);
+        let inner = Arc::clone(group);
+        let tolerance = self.outage_tolerance;
         let loaded = self.workers.run_in(&group.scope, &group.id.tenant, move |_| {
             let (status, last) = restored_status(&bytes, &inner.program, now.minus(tolerance))?;
             *inner.status.lock() = status;
@@ -174,7 +175,8 @@ impl AlertStore {
     ) -> Result<(), SavedAlertsError> {
         let key = self.key(&group.id)?;
         let interval = Span::from_nanos(self.outage_tolerance.nanos() / SAVES_PER_TOLERANCE);
-        let (inner, before) = (Arc::clone(group), last.clone());
+        let inner = Arc::clone(group);
+        let before = last.clone();
         let found =
             self.workers.run_in(&group.scope, &group.id.tenant, move |_| change(&inner, &before, interval));
         let invalid = |error: serde_json::Error| SavedAlertsError::Invalid {
@@ -227,7 +229,8 @@ fn change(
     let mut document = Document { version: VERSION, evaluated_at: now.nanos(), alerts };
     let bytes = encode(&mut document, MAX_BYTES)?;
     if document.alerts.len() < states.len() {
-        let (alerts, saved) = (states.len(), document.alerts.len());
+        let alerts = states.len();
+        let saved = document.alerts.len();
         warn!(group = %group.id, alerts, saved, "a restart would forget alerts, because their labels are too long");
     }
     Ok(Some(Change { document: Some(bytes), after: LastSave { states, at: Some(now) } }))

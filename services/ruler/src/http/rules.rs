@@ -79,7 +79,8 @@ pub(super) async fn set_group(
     let late = |_| Refusal::Text(StatusCode::REQUEST_TIMEOUT, "the group was sent too slowly".to_owned());
     let body = tokio::time::timeout(MAX_WAIT, Bytes::from_request(request, &())).await.map_err(late)?;
     let body = body.map_err(|error| Refusal::Text(error.status(), error.body_text()))?;
-    let (inner, inner_tenant) = (Arc::clone(&ruler), tenant.clone());
+    let inner = Arc::clone(&ruler);
+    let inner_tenant = tenant.clone();
     let checked = ruler.requests.workers.run(&tenant, move |is_stopped| {
         let mut budget = RuleBudget::new(inner.requests.memory.of(&inner_tenant), is_stopped);
         checked(&inner, &inner_tenant, &*authority, &body, &mut budget)
@@ -234,14 +235,15 @@ fn check_size(bytes: usize) -> Result<(), Refusal> {
 }
 
 fn check_limits(ruler: &Ruler, tenant: &TenantId, group: &RuleGroup) -> Result<(), Refusal> {
-    let (limit, actual) =
-        (ruler.limits.limits(tenant).ruler_max_rules_per_rule_group as usize, group.rules.len());
+    let limit = ruler.limits.limits(tenant).ruler_max_rules_per_rule_group as usize;
+    let actual = group.rules.len();
     if limit > 0 && actual > limit {
         return Err(Refusal::invalid(format!(
             "per-user rules per rule group limit (limit: {limit} actual: {actual}) exceeded"
         )));
     }
-    let (limit, actual) = (ruler.settings.min_evaluation_interval, group.interval);
+    let limit = ruler.settings.min_evaluation_interval;
+    let actual = group.interval;
     if !actual.is_zero() && actual < limit {
         return Err(Refusal::invalid(format!(
             "the interval of {actual} is shorter than the limit of {limit} (ruler.min_evaluation_interval)"
@@ -259,8 +261,8 @@ fn check_totals(
     text: &str,
 ) -> Result<(), Refusal> {
     let replaced = stored.iter().find(|known| known.namespace == namespace && known.name == name);
-    let (limit, actual) =
-        (ruler.limits.limits(tenant).ruler_max_rule_groups_per_tenant as usize, stored.len() + 1);
+    let limit = ruler.limits.limits(tenant).ruler_max_rule_groups_per_tenant as usize;
+    let actual = stored.len() + 1;
     if limit > 0 && actual > limit && replaced.is_none() {
         return Err(Refusal::invalid(format!(
             "per-user rule groups limit (limit: {limit} actual: {actual}) exceeded"

@@ -106,7 +106,8 @@ async fn listed(
     select: impl FnOnce(Vec<Value>) -> Vec<Value> + Send + 'static,
 ) -> Result<Response, Refusal> {
     let _turn = turn(&ruler.requests.listings, tenant).await?;
-    let (own, mut groups) = (ruler.groups_of(tenant), Vec::new());
+    let own = ruler.groups_of(tenant);
+    let mut groups = Vec::new();
     // Without sharding, every ruler evaluates all groups.
     if ruler.settings.enable_sharding {
         let view = ruler.services.members.view();
@@ -120,7 +121,8 @@ async fn listed(
         };
         groups.extend(answers.map_err(failed)?.into_iter().flatten());
     }
-    let (memory, authority) = (ruler.requests.memory.of(tenant), Arc::clone(authority));
+    let memory = ruler.requests.memory.of(tenant);
+    let authority = Arc::clone(authority);
     let answer = ruler.requests.workers.run(tenant, move |_| {
         groups.extend(shown_groups(&own));
         groups.retain(|group| may_see(&*authority, group));

@@ -57,7 +57,8 @@ impl Alertmanager {
 
     /// Appends a number to the name while `is_taken` says that another Alertmanager has it.
     pub(super) fn with_unique_name(mut self, is_taken: impl Fn(&str) -> bool) -> Self {
-        let (host, mut number) = (self.name.clone(), 1);
+        let host = self.name.clone();
+        let mut number = 1;
         while is_taken(&self.name) {
             number += 1;
             self.name = format!("{host}#{number}");

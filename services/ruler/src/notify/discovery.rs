@@ -69,7 +69,8 @@ pub(super) async fn discover(url: &str, env: &Env) -> Result<Vec<String>, Discov
 
 /// The services of the first full name that has any.
 async fn search(name: &str, settings: &ResolverSettings, env: &Env) -> Result<Vec<Service>, DiscoveryError> {
-    let (candidates, mut refusal) = (settings.candidates(name), None);
+    let candidates = settings.candidates(name);
+    let mut refusal = None;
     for candidate in &candidates {
         match ask_servers(candidate, &settings.servers, env).await {
             Ok(services) if services.is_empty() => {}
@@ -150,7 +151,8 @@ fn question(id: u16, name: &str) -> Option<Vec<u8>> {
 /// The services in an answer. `None` if it ends early or names are invalid.
 fn read_answer(answer: &[u8]) -> Option<Vec<Service>> {
     let number = |at: usize| Some(u16::from_be_bytes(answer.get(at..at + 2)?.try_into().ok()?));
-    let (questions, answers) = (number(4)?, number(6)?);
+    let questions = number(4)?;
+    let answers = number(6)?;
     let mut at = 12;
     for _ in 0..questions {
         at = read_name(answer, at)?.1 + 4;
@@ -158,7 +160,8 @@ fn read_answer(answer: &[u8]) -> Option<Vec<Service>> {
     let mut services = Vec::new();
     for _ in 0..answers {
         at = read_name(answer, at)?.1;
-        let (kind, length) = (number(at)?, number(at + 8)?);
+        let kind = number(at)?;
+        let length = number(at + 8)?;
         let data = at + 10;
         if kind == SRV {
             services.push(Service { port: number(data + 4)?, host: read_name(answer, data + 6)?.0 });
@@ -171,7 +174,10 @@ fn read_answer(answer: &[u8]) -> Option<Vec<Service>> {
 /// The name at a place, and the place after it. Names can continue at an earlier place.
 fn read_name(answer: &[u8], start: usize) -> Option<(String, usize)> {
     const MAX_JUMPS: usize = 20;
-    let (mut name, mut at, mut end, mut jumps) = (String::new(), start, None, 0);
+    let mut name = String::new();
+    let mut at = start;
+    let mut end = None;
+    let mut jumps = 0;
     loop {
         let length = *answer.get(at)?;
         match length {
@@ -214,7 +220,8 @@ mod tests {
     #[tokio::test]
     async fn asks_a_name_server() {
         let server = UdpSocket::bind("127.0.0.1:0").await.unwrap();
-        let (address, env) = (server.local_addr().unwrap(), Env::system());
+        let address = server.local_addr().unwrap();
+        let env = Env::system();
         let serve = async {
             let mut query = [0; 512];
             let (length, from) = server.recv_from(&mut query).await.unwrap();

@@ -203,7 +203,8 @@ impl Targets {
     fn start(&self, target: Alertmanager) -> RunningQueue {
         let capacity = self.settings.notification_queue_capacity as usize;
         let queue = Queue::new(self.env.clone(), &self.tenant, target, capacity, self.metrics.clone());
-        let (queue, scope) = (Arc::new(queue), self.scope.child());
+        let queue = Arc::new(queue);
+        let scope = self.scope.child();
         scope.spawn("alertmanager-queue", queue::run(Arc::clone(&queue), scope.clone()));
         RunningQueue { queue, scope }
     }

@@ -56,7 +56,8 @@ impl Queue {
         capacity: usize,
         metrics: NotifierMetrics,
     ) -> Self {
-        let (waiting, wake) = (Mutex::default(), Notify::new());
+        let waiting = Mutex::default();
+        let wake = Notify::new();
         Self { env, user: tenant.to_string(), target, capacity: capacity.max(1), metrics, waiting, wake }
     }
 
@@ -82,7 +83,8 @@ impl Queue {
     fn take(&self) -> Vec<Notification> {
         let now = self.env.clock.now();
         let mut waiting = self.waiting.lock();
-        let (mut batch, mut bytes) = (Vec::new(), 0);
+        let mut batch = Vec::new();
+        let mut bytes = 0;
         while batch.len() < MAX_BATCH
             && bytes < MAX_BATCH_BYTES
             && let Some(notification) = waiting.pop()
@@ -162,7 +164,8 @@ pub(super) async fn run(queue: Arc<Queue>, scope: Scope) {
             }
             continue;
         }
-        let (user, url) = (queue.user.as_str(), queue.name());
+        let user = queue.user.as_str();
+        let url = queue.name();
         let begun = queue.env.clock.monotonic();
         let sent = scope.until_cancelled(queue.target.send(&batch)).await;
         let took = queue.env.clock.monotonic().since(begun);
@@ -199,7 +202,8 @@ mod tests {
 
     #[tokio::test]
     async fn large_notifications_are_limited_by_their_size() {
-        let (env, tenant) = (Env::system(), "t".parse().unwrap());
+        let env = Env::system();
+        let tenant = "t".parse().unwrap();
         let target = Alertmanager::new("http://a", &Default::default(), &tenant).unwrap();
         let queue =
             Queue::new(env.clone(), &tenant, target, 10_000, NotifierMetrics::new(&Registry::default()));

@@ -42,7 +42,8 @@ impl RemoteClient {
         org: Option<&TenantId>,
     ) -> Result<Self, RemoteWriteError> {
         let (url, user) = split_credentials(&settings.url);
-        let (auth, basic) = (&settings.authorization, &settings.basic_auth);
+        let auth = &settings.authorization;
+        let basic = &settings.basic_auth;
         let own = SecretSource::new(&basic.password, &basic.password_file);
         let (user, password) = match (basic.username.as_str(), user) {
             ("", Some((user, password))) => (user, SecretSource::Text(password)),

@@ -127,7 +127,9 @@ impl SampleLog {
         scope: &Scope,
     ) -> Result<OpenedLog, StartError> {
         let action = format!("open ruler.wal.dir {:?}", settings.dir);
-        let (settings, open_dir, inner) = (settings.clone(), Arc::clone(open_dir), env.clone());
+        let settings = settings.clone();
+        let open_dir = Arc::clone(open_dir);
+        let inner = env.clone();
         let replayed = env.compute(move || replay(&settings, budget_bytes, &open_dir, &metrics, &inner));
         let replayed = replayed.await.map_err(|error| StartError::caused_by(&action, error))?;
         let (recovery, left) = replayed.map_err(|error| StartError::caused_by(&action, error))?;
@@ -158,7 +160,8 @@ impl SampleLog {
 
     /// Notes how many targets get a record.
     pub(super) fn expect(&self, record: &Record, targets: usize) {
-        let (mut progress, position) = (self.0.progress.lock(), record.position);
+        let mut progress = self.0.progress.lock();
+        let position = record.position;
         progress.end = progress.end.max(position.next());
         if targets > 0 {
             progress.targets.insert(position, targets);
@@ -167,7 +170,8 @@ impl SampleLog {
         if progress.bytes_since_checkpoint > self.0.budget_bytes / 4 {
             let previous = std::mem::replace(&mut progress.checkpoint, position);
             progress.targets = progress.targets.split_off(&previous);
-            (progress.bytes_since_checkpoint, progress.noted) = (0, None);
+            progress.bytes_since_checkpoint = 0;
+            progress.noted = None;
             drop(progress);
             self.sent([]);
         }
@@ -234,7 +238,8 @@ fn replay(
     };
     let mut recovery = Recovery::open(dir, log_settings, env, metrics)
         .map_err(|error| StartError::caused_by("recover", error))?;
-    let (mut newest, mut sent) = (BTreeMap::<TenantId, NewestRecords>::new(), Position::START);
+    let mut newest = BTreeMap::<TenantId, NewestRecords>::new();
+    let mut sent = Position::START;
     let oldest = env.clock.now().minus(settings.max_age);
     recovery
         .replay(|position, record| {
@@ -293,10 +298,11 @@ mod tests {
     #[test]
     fn an_unreachable_target_does_not_fill_the_log() {
         let ((), _) = sim::run(1, |world| async move {
-            let (dir, scope) = (world.wal_dir.clone(), Scope::default());
+            let dir = world.wal_dir.clone();
+            let scope = Scope::default();
             let open_dir: OpenDir = Arc::new(move |_| Ok(Arc::new(dir.clone())));
-            let (settings, metrics) =
-                (WalSettings::default(), LogMetrics::of_ruler(&Registry::default(), &world.env));
+            let settings = WalSettings::default();
+            let metrics = LogMetrics::of_ruler(&Registry::default(), &world.env);
             let opened = SampleLog::open(&settings, 4 << 20, &open_dir, metrics, &world.env, &scope).await;
             let OpenedLog { log, mut written, .. } = opened.unwrap();
             for round in 0..400 {

@@ -99,7 +99,8 @@ impl RemoteWrite {
         for record in opened.left {
             self.queue(record);
         }
-        let (remote, mut written) = (Arc::clone(self), opened.written);
+        let remote = Arc::clone(self);
+        let mut written = opened.written;
         scope.spawn("remote-write", async move {
             while let Some(records) = written.next().await {
                 for record in records {

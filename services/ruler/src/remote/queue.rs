@@ -44,7 +44,8 @@ struct Backlog {
 
 impl Queue {
     pub(super) fn new(env: Env, target: Target, log: SampleLog) -> Self {
-        let (target, is_closed) = (Mutex::new(Arc::new(target)), AtomicBool::new(false));
+        let target = Mutex::new(Arc::new(target));
+        let is_closed = AtomicBool::new(false);
         Self { env, target, is_closed, log, waiting: Mutex::default(), wake: Notify::new() }
     }
 
@@ -88,7 +89,9 @@ impl Queue {
 
     fn take(&self) -> Vec<Record> {
         let limit = self.target().settings.max_samples_per_send as usize * BYTES_PER_SAMPLE;
-        let (mut waiting, mut batch, mut bytes) = (self.waiting.lock(), Vec::new(), 0);
+        let mut waiting = self.waiting.lock();
+        let mut batch = Vec::new();
+        let mut bytes = 0;
         while let Some(next) = waiting.records.front()
             && (batch.is_empty() || bytes + next.request.len() <= limit)
             && let Some(record) = waiting.pop()

@@ -39,7 +39,8 @@ impl RuleDirectory {
         max_bytes: u64,
     ) -> Result<RuleNamespaces, RuleStoreError> {
         let folder = self.path.join(tenant.as_str());
-        let (mut namespaces, mut bytes) = (RuleNamespaces::new(), 0);
+        let mut namespaces = RuleNamespaces::new();
+        let mut bytes = 0;
         for name in names(&folder, Kind::File).await? {
             let path = folder.join(&name);
             let text = read(&path).await.map_err(|source| failed(&path, source))?;

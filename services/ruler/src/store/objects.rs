@@ -68,7 +68,8 @@ impl RuleObjects {
             Ok::<_, RuleStoreError>(group.map(|group| (names, (info, group))))
         };
         let groups: Vec<_> = stream::iter(listed).map(read).buffered(PARALLEL_READS).try_collect().await?;
-        let (mut namespaces, mut known) = (RuleNamespaces::new(), KnownGroups::new());
+        let mut namespaces = RuleNamespaces::new();
+        let mut known = KnownGroups::new();
         for (names, (info, group)) in groups.into_iter().flatten() {
             namespaces.entry(names.0.clone()).or_default().push(Arc::clone(&group));
             known.insert(names, (info, group));
@@ -132,7 +133,8 @@ impl RuleObjects {
     /// The groups of a tenant, without reading them.
     pub(crate) async fn list(&self, tenant: &TenantId) -> Result<Vec<StoredGroup>, RuleStoreError> {
         let folder = Folder::documents(tenant, DocumentKind::Rules);
-        let (mut found, mut after): (Vec<StoredGroup>, Option<String>) = (Vec::new(), None);
+        let mut found: Vec<StoredGroup> = Vec::new();
+        let mut after: Option<String> = None;
         loop {
             let page = self.store.list(&folder, after.as_deref(), PAGE).await?;
             for object in &page.objects {

@@ -47,7 +47,8 @@ fn groups_need_whole_tenants() {
         let ruler = cluster.start("ruler:1", config).await;
         let [owner, restricted] =
             ["acme", "payments"].map(|tenant| ruler.for_caller(Arc::new(Whole(tenant))));
-        let (own, foreign) = (group("Own", ""), group("Foreign", "payments"));
+        let own = group("Own", "");
+        let foreign = group("Foreign", "payments");
         assert_eq!(restricted.send("POST", RULES, &own).await.status, 403);
         assert_eq!(owner.send("POST", RULES, &own).await.status, 202);
         let refused = owner.send("POST", RULES, &foreign).await;

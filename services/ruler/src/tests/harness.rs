@@ -93,7 +93,8 @@ impl TestCluster {
 
     /// Starts a ruler that notes its crashes in this directory.
     pub(super) async fn start_on(&self, address: &str, config: Config, crashes: sim::SimDir) -> Node {
-        let (env, metrics) = (self.world.env.clone(), Registry::default());
+        let env = self.world.env.clone();
+        let metrics = Registry::default();
         let catalog = Catalog::new(self.store.clone(), env.clone(), &metrics);
         let host = Host {
             env,

@@ -167,7 +167,8 @@ fn changes_of_alerts_are_log_lines() {
 fn an_evaluation_that_is_handed_over_leaves_no_history() {
     with_cluster(async |cluster| {
         let mut config = Config::default();
-        (config.ruler.enable_sharding, config.ruler.alert_history) = (true, true);
+        config.ruler.enable_sharding = true;
+        config.ruler.alert_history = true;
         let first = cluster.start("ruler:1", config.clone()).await;
         cluster.frontend.set("vector(1)", "web=1");
         for number in 0..10 {

@@ -106,7 +106,8 @@ impl CrashGuard {
         }
         // Loading the group has opened the journal.
         let Some(Some(journal)) = self.journal.get() else { return query.await };
-        let (env, slots) = (self.env.clone(), Arc::clone(&journal.slots));
+        let env = self.env.clone();
+        let slots = Arc::clone(&journal.slots);
         let marked =
             self.env.compute(move || QueryMark { env, mark: Slots::mark(&slots, fingerprint) }).await;
         let result = query.await;
@@ -130,7 +131,8 @@ impl Journal {
     /// Counts a crash for each group that is still marked.
     fn open(dir: Arc<dyn Dir>, now: Timestamp) -> io::Result<Self> {
         let lock = dir.lock().map_err(io::Error::other)?;
-        let (mut crashes, mut marked) = (BTreeMap::new(), BTreeSet::new());
+        let mut crashes = BTreeMap::new();
+        let mut marked = BTreeSet::new();
         for name in dir.list()? {
             if name.as_str().starts_with("running-") {
                 marked.insert(read(&*dir, &name)?[0].cast_unsigned());
@@ -233,7 +235,8 @@ mod tests {
                 world.env.sleep(Duration::from_secs(60 * wait)).await;
                 let guard = start();
                 assert_eq!(guard.disabling(7), None, "after {wait} minutes");
-                let (bystander, culprit) = (guard.mark(8), guard.mark(7));
+                let bystander = guard.mark(8);
+                let culprit = guard.mark(7);
                 drop(bystander);
                 #[expect(clippy::mem_forget, reason = "a crash runs no destructors")]
                 std::mem::forget(culprit);

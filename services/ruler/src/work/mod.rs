@@ -73,9 +73,11 @@ impl Workers {
         work: impl FnOnce(IsStopped<'_>) -> T + Send + 'static,
     ) -> Result<T, WorkError> {
         let on_drop = StopOnDrop::default();
-        let (stop, clock) = (on_drop.flag(), Arc::clone(&self.env.clock));
+        let stop = on_drop.flag();
+        let clock = Arc::clone(&self.env.clock);
         let done = self.env.compute(move || {
-            let (_turn, begun) = (turn, clock.monotonic());
+            let _turn = turn;
+            let begun = clock.monotonic();
             work(&|| stop.is_set() || clock.monotonic().since(begun) > MAX_TIME)
         });
         done.await.map_err(|error| if error.is_panic() { WorkError::Panicked } else { WorkError::Cancelled })

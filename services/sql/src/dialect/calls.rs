@@ -46,7 +46,8 @@ pub(super) fn is_aggregate(expr: &Expr) -> bool {
 /// Its arguments are rewritten already.
 pub(super) fn rewrite_call(expr: &mut Expr, scopes: &mut Scopes) -> Result<()> {
     let Expr::Function(function) = expr else { return Ok(()) };
-    let (name, span) = (name_of(function), function.name.span());
+    let name = name_of(function);
+    let span = function.name.span();
     check_name(function, &name)?;
     order_by_time(function, scopes)?;
     function.name = ObjectName::from(vec![Ident::with_span(span, &name)]);
@@ -98,7 +99,8 @@ pub(super) fn rewrite_call(expr: &mut Expr, scopes: &mut Scopes) -> Result<()> {
 }
 
 fn check_name(function: &Function, name: &str) -> Result<()> {
-    let (span, lists) = (function.name.span(), [AGGREGATES, WINDOWS, OTHERS]);
+    let span = function.name.span();
+    let lists = [AGGREGATES, WINDOWS, OTHERS];
     if !lists.iter().any(|list| is_in(list, name)) {
         return Err(unknown(span, "function", name, lists.iter().flat_map(|list| list.split(' '))));
     }

@@ -73,8 +73,8 @@ pub(super) fn rewrite_operator(expr: &mut Expr) -> Result<()> {
         }
         Expr::AtTimeZone { timestamp, time_zone } => *expr = at_time_zone(take(timestamp), take(time_zone)),
         Expr::Between { expr: value, negated, low, high } => {
-            let (lower, upper) =
-                (binary((**value).clone(), Op::GtEq, take(low)), binary(take(value), Op::LtEq, take(high)));
+            let lower = binary((**value).clone(), Op::GtEq, take(low));
+            let upper = binary(take(value), Op::LtEq, take(high));
             *expr = negate_if(*negated, binary(lower, Op::And, upper));
         }
         Expr::Case { operand, conditions, .. } => rewrite_case(operand.take().as_deref(), conditions),
@@ -217,7 +217,8 @@ fn rewrite_interval(interval: &mut Interval) -> Result<()> {
 
 /// `%a_b` becomes `(?is)a.b$`. Without `.*` at its ends, a regex is searched faster.
 fn like_regex(pattern: &str, escape: Option<char>) -> String {
-    let (mut parts, mut characters) = (vec![String::new()], pattern.chars());
+    let mut parts = vec![String::new()];
+    let mut characters = pattern.chars();
     while let Some(character) = characters.next() {
         let literal = match character {
             _ if Some(character) == escape => characters.next().unwrap_or(character),
@@ -235,8 +236,8 @@ fn like_regex(pattern: &str, escape: Option<char>) -> String {
         parts.last_mut().into_iter().for_each(|part| part.extend(backslash.into_iter().chain([literal])));
     }
     let is_open = |part: Option<&String>| parts.len() > 1 && part.is_some_and(String::is_empty);
-    let (start, end) =
-        (if is_open(parts.first()) { "" } else { "^" }, if is_open(parts.last()) { "" } else { "$" });
+    let start = if is_open(parts.first()) { "" } else { "^" };
+    let end = if is_open(parts.last()) { "" } else { "$" };
     parts.retain(|part| !part.is_empty());
     format!("(?is){start}{}{end}", parts.join(".*"))
 }

@@ -149,7 +149,8 @@ impl<'p> Rewriter<'p> {
 
     /// Gives each expression an alias, because DataFusion would name it after its rewritten text.
     fn projection(&mut self, items: &mut [SelectItem], place: Place) -> Result<(Relation, Vec<Alias>)> {
-        let (mut result, mut aliases) = (Relation::default(), Vec::new());
+        let mut result = Relation::default();
+        let mut aliases = Vec::new();
         let mut short_aliases = Vec::new();
         for item in items {
             seq::restore_alias(item, self.scopes.is_seq);
@@ -275,7 +276,8 @@ impl<'p> Rewriter<'p> {
     /// A field and a column of a subquery have different names inside, so they need `ON`.
     fn using(&mut self, names: &[ObjectName], is_inner: bool) -> Result<JoinConstraint> {
         let relations = self.scopes.stack.last().cloned().unwrap_or_default();
-        let (mut common, mut conditions) = (Vec::new(), Vec::new());
+        let mut common = Vec::new();
+        let mut conditions = Vec::new();
         for name in names {
             let name = single_name(name)?;
             let has_name =
@@ -286,7 +288,8 @@ impl<'p> Rewriter<'p> {
             let sides = sides.ok_or_else(|| unknown(name.span, "column", &name.value, [].into_iter()))?;
             let [left, right] =
                 sides.map(|side| self.scopes.resolve(&[Ident::new(&side.name), name.clone()]));
-            let (left, right) = (left?, right?);
+            let left = left?;
+            let right = right?;
             if let (Expr::CompoundIdentifier(left), Expr::CompoundIdentifier(right)) = (&left, &right)
                 && left.last() == right.last()
             {

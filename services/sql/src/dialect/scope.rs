@@ -63,7 +63,8 @@ impl Scopes {
 
     pub(super) fn resolve(&mut self, path: &[Ident]) -> Result<Expr> {
         let (qualifier, names) = self.split(path);
-        let (span, dotted) = (Span::union_iter(path.iter().map(|name| name.span)), names.join("."));
+        let span = Span::union_iter(path.iter().map(|name| name.span));
+        let dotted = names.join(".");
         let is_meant =
             |relation: &&Relation| qualifier.is_none_or(|qualifier| qualifier.value == relation.name);
         for scope in self.stack.iter().rev() {

@@ -91,7 +91,8 @@ pub(super) fn parse(text: &str) -> Result<Statement> {
 
 /// Comments may have single quotes, so they must go before the tokenizer runs. All other text keeps its place.
 fn blank_hash_comments(text: &str) -> String {
-    let (mut kept, mut rest) = (String::with_capacity(text.len()), text);
+    let mut kept = String::with_capacity(text.len());
+    let mut rest = text;
     while let Some(first) = rest.chars().next() {
         let (open, close) = match first {
             '\'' | '"' | '`' => (1, &rest[..1]),
@@ -163,7 +164,8 @@ fn replace_tokens(tokens: Vec<TokenWithSpan>) -> Result<Vec<TokenWithSpan>> {
 fn quote_interval_names(tokens: &mut [TokenWithSpan]) {
     let is = |token: &Token, keyword| matches!(token, Token::Word(word) if word.keyword == keyword);
     for place in 1..tokens.len() {
-        let (before, behind) = (&tokens[place - 1].token, tokens.get(place + 1).map(|one| &one.token));
+        let before = &tokens[place - 1].token;
+        let behind = tokens.get(place + 1).map(|one| &one.token);
         let is_type = *before == Token::DoubleColon || is(before, Keyword::AS);
         let has_length = matches!(
             behind,

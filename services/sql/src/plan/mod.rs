@@ -45,7 +45,8 @@ pub(crate) fn plan_query(
 ) -> Result<LogicalPlan> {
     let catalog = Catalog { state, logs: columns.schema() };
     let plan = SqlToRel::new(&catalog).sql_statement_to_plan(Statement::Query(query))?;
-    let (mut names, mut shown) = (Vec::<String>::new(), Vec::new());
+    let mut names = Vec::<String>::new();
+    let mut shown = Vec::new();
     for column in plan.schema().columns().into_iter().filter(|column| !columns.is_hidden(&column.name)) {
         let name =
             unique_name(Columns::shown_name(&column.name), |name| names.iter().any(|taken| taken == name));

@@ -118,11 +118,14 @@ impl Pushdown<'_> {
 
     /// `None` if the aggregate needs the rows.
     fn groups(&mut self, aggregate: &Aggregate, chain: &Chain) -> Result<Option<LogicalPlan>> {
-        let (mut draft, mut groups, table) =
-            (self.draft(chain)?, Groups::default(), DFSchema::try_from(self.columns.schema())?);
-        let (mut keys, mut results) = (Vec::new(), Vec::new());
+        let mut draft = self.draft(chain)?;
+        let mut groups = Groups::default();
+        let table = DFSchema::try_from(self.columns.schema())?;
+        let mut keys = Vec::new();
+        let mut results = Vec::new();
         for key in &aggregate.group_expr {
-            let (key, name) = (chain.expand(key)?, format!("#key {}", keys.len() + 1));
+            let key = chain.expand(key)?;
+            let name = format!("#key {}", keys.len() + 1);
             let Some(()) = groups.add_keys(&key) else { return Ok(None) };
             results.push(column(&name));
             keys.push(key.alias(name));
@@ -152,8 +155,8 @@ impl Pushdown<'_> {
         let mut draft = Draft::default();
         for predicate in &chain.predicates {
             if let Some(TimeBounds(start, end)) = time_bounds(predicate) {
-                (draft.start_ns, draft.end_ns) =
-                    (draft.start_ns.max(start), draft.end_ns.into_iter().chain(end).min());
+                draft.start_ns = draft.start_ns.max(start);
+                draft.end_ns = draft.end_ns.into_iter().chain(end).min();
             } else if let Some(filter) =
                 Scalar::Logql.arguments(predicate).and_then(|all| literal_text(all.first()?))
             {

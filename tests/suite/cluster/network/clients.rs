@@ -93,7 +93,8 @@ impl<'a> Clients<'a> {
     }
 
     fn query(&self, random: &mut StdRng) {
-        let (entry, end) = (self.entry(random), now());
+        let entry = self.entry(random);
+        let end = now();
         match (self.report.lone_hang(), random.random_range(0..4)) {
             (Some(begin), _) => self.read_lines(MEMORY_QUERY, entry, begin..end.max(begin).plus(WINDOW)),
             (None, 0 | 1) => self.count_lines(entry),
@@ -107,7 +108,8 @@ impl<'a> Clients<'a> {
     }
 
     fn read_everything(&self, random: &mut StdRng) {
-        let (mut start, mut is_answered) = (self.begin, true);
+        let mut start = self.begin;
+        let mut is_answered = true;
         let end = now();
         while start < end && is_answered {
             is_answered = wait_until(FINAL_TIME, || {
@@ -123,7 +125,8 @@ impl<'a> Clients<'a> {
 
     /// Returns whether there was an answer.
     fn read_lines(&self, kind: &'static str, entry: Node, times: Range<Timestamp>) -> bool {
-        let (begun, [start, end]) = (now(), [times.start, times.end].map(|time| time.nanos().to_string()));
+        let begun = now();
+        let [start, end] = [times.start, times.end].map(|time| time.nanos().to_string());
         let parameters = [("query", SELECTOR), ("start", &start), ("end", &end), ("limit", "1000000")];
         let path = with_query("/loki/api/v1/query_range", parameters);
         let Some(answer) = self.send(kind, entry, |client| client.get(&path, &[TENANT])) else {
@@ -138,7 +141,8 @@ impl<'a> Clients<'a> {
     /// Counts all lines of the run. Returns whether there was an answer.
     fn count_lines(&self, entry: Node) -> bool {
         // The range of an instant query includes its end.
-        let (begun, time) = (now(), Timestamp::from_millis(now().millis()));
+        let begun = now();
+        let time = Timestamp::from_millis(now().millis());
         let query = format!(
             "sum(count_over_time({SELECTOR}[{}s]))",
             time.since(self.begin).as_secs_f64() as u64 + 60
@@ -158,7 +162,8 @@ impl<'a> Clients<'a> {
     }
 
     fn tail(&self, random: &mut StdRng) {
-        let (entry, begun) = (self.entry(random), now());
+        let entry = self.entry(random);
+        let begun = now();
         let path =
             with_query("/loki/api/v1/tail", [("query", SELECTOR), ("start", &begun.nanos().to_string())]);
         let address = self.machines.address(entry);
@@ -177,7 +182,10 @@ impl<'a> Clients<'a> {
     /// after its last report of dropped entries.
     fn follow(&self, socket: &mut Socket, is_connected: impl Fn() -> bool) -> Result<(), String> {
         let opened = now();
-        let (mut seen, mut owed_from, mut checked, mut ended) = (BTreeSet::new(), None, opened, None);
+        let mut seen = BTreeSet::new();
+        let mut owed_from = None;
+        let mut checked = opened;
+        let mut ended = None;
         while is_connected() {
             match socket.try_receive() {
                 Ok(TailEvent::Frame(frame)) => {
@@ -234,8 +242,8 @@ impl<'a> Clients<'a> {
         request: impl FnOnce(&mut Client) -> std::io::Result<HttpResponse>,
     ) -> Option<HttpResponse> {
         // A process with a fault must not keep the clients from the others for long.
-        let (begun, timeout) =
-            (now(), if self.report.count_faults(entry) == 0 { TIMEOUT } else { TIMEOUT / 6 });
+        let begun = now();
+        let timeout = if self.report.count_faults(entry) == 0 { TIMEOUT } else { TIMEOUT / 6 };
         let result = match request(&mut Client::new(self.machines.address(entry)).with_timeout(timeout)) {
             Ok(answer) if answer.status < 300 => Ok(answer),
             Ok(answer) => Err(format!("{} {}", answer.status, answer.body)),

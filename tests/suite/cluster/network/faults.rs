@@ -102,8 +102,10 @@ impl FaultKind {
 impl Faults<'_> {
     /// Starts rounds until the time is over, and waits until the cluster has recovered.
     pub(super) fn run(&self, seed: u64, kinds: &[FaultKind], duration: Span) {
-        let (mut random, mut deck) = (StdRng::seed_from_u64(seed), Vec::new());
-        let (end, mut is_narrow) = (now().plus(duration), true);
+        let mut random = StdRng::seed_from_u64(seed);
+        let mut deck = Vec::new();
+        let end = now().plus(duration);
+        let mut is_narrow = true;
         while now() < end {
             // Drawing from a deck makes every kind occur.
             if deck.len() < kinds.len().max(FAULTS_PER_ROUND) {
@@ -140,8 +142,10 @@ impl Faults<'_> {
     }
 
     fn cause(&self, fault: &Fault, round: &[Fault]) {
-        let (machines, node) = (self.machines, fault.nodes[0]);
-        let (disk, last) = (machines.disk(node), || sleep(fault.duration.to_std()));
+        let machines = self.machines;
+        let node = fault.nodes[0];
+        let disk = machines.disk(node);
+        let last = || sleep(fault.duration.to_std());
         let copy = disk.with_extension("copy");
         sleep(fault.delay.to_std());
         let number = self.report.begin_fault(fault.kind.name(), &fault.nodes);

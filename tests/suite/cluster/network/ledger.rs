@@ -29,7 +29,8 @@ impl Ledger {
     pub(super) fn next_push(&self) -> (usize, String) {
         let mut pushes = self.0.lock();
         let earliest = pushes.last().map_or(Timestamp::EPOCH, |last| last.time.plus(Span::from_nanos(1)));
-        let (number, time) = (pushes.len(), now().max(earliest));
+        let number = pushes.len();
+        let time = now().max(earliest);
         pushes.push(Push { time, acknowledged: None });
         let streams = (0..LINES).map(|stream| {
             let value = [time.nanos().to_string(), (number * LINES + stream).to_string()];
@@ -44,7 +45,8 @@ impl Ledger {
 
     /// The lines with a time in this range that were acknowledged before `moment`.
     pub(super) fn acknowledged(&self, times: &Range<Timestamp>, moment: Timestamp) -> Vec<usize> {
-        let (numbers, pushes) = (self.pushes_within(times), self.0.lock());
+        let numbers = self.pushes_within(times);
+        let pushes = self.0.lock();
         let numbers = numbers.filter(|push| pushes[*push].acknowledged.is_some_and(|at| at < moment));
         numbers.flat_map(|push| push * LINES..(push + 1) * LINES).collect()
     }
@@ -56,7 +58,8 @@ impl Ledger {
         begun: Timestamp,
         lines: &[usize],
     ) -> Result<(), String> {
-        let (sent, mut found) = (self.pushes_within(times), BTreeSet::new());
+        let sent = self.pushes_within(times);
+        let mut found = BTreeSet::new();
         for line in lines {
             if !sent.contains(&(line / LINES)) || !found.insert(*line) {
                 return Err(format!("line {line} is doubled, or was not pushed in this range"));
@@ -74,7 +77,8 @@ impl Ledger {
         begun: Timestamp,
         count: usize,
     ) -> Result<(), String> {
-        let (least, most) = (self.acknowledged(times, begun).len(), self.pushes_within(times).len() * LINES);
+        let least = self.acknowledged(times, begun).len();
+        let most = self.pushes_within(times).len() * LINES;
         match (least..=most).contains(&count) {
             true => Ok(()),
             false => {
@@ -111,7 +115,8 @@ fn only_complete_answers_pass() {
     let ledger = Ledger::default();
     ledger.acknowledge(ledger.next_push().0);
     ledger.next_push();
-    let (times, later) = (Timestamp::EPOCH..Timestamp::MAX, Timestamp::MAX);
+    let times = Timestamp::EPOCH..Timestamp::MAX;
+    let later = Timestamp::MAX;
     for (count, is_right) in [(LINES - 1, false), (LINES, true), (2 * LINES, true), (2 * LINES + 1, false)] {
         assert_eq!(ledger.check_count(&times, later, count).is_ok(), is_right, "{count}");
         assert_eq!(ledger.check_lines(&times, later, &Vec::from_iter(0..count)).is_ok(), is_right, "{count}");

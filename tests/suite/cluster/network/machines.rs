@@ -109,7 +109,8 @@ impl<'a> Machines<'a> {
     }
 
     pub(super) fn launch(&self, node: Node) {
-        let (disk, mut state) = (self.disk(node), self.state.lock());
+        let disk = self.disk(node);
+        let mut state = self.state.lock();
         fs::create_dir_all(&disk).expect("a disk");
         let mut command = Command::new("ip");
         command.current_dir(&disk).args(["netns", "exec", &state.addresses[node.name].to_string()]);
@@ -247,7 +248,8 @@ impl Processes {
 
     fn configuration(&self, node: Node) -> String {
         let Node { name, zone, .. } = node;
-        let (address, store) = (self.addresses[name], self.addresses[STORE.name]);
+        let address = self.addresses[name];
+        let store = self.addresses[STORE.name];
         let seeds = SERVERS.map(|seed| self.addresses[seed.name].to_string()).join(", ");
         format!(
             "

@@ -86,7 +86,8 @@ impl Report {
 
     /// Records a request to `entry` that has just ended.
     pub(super) fn request(&self, kind: &'static str, entry: Node, begun: Timestamp, error: Option<&str>) {
-        let (took, mut records) = (now().since(begun), self.0.lock());
+        let took = now().since(begun);
+        let mut records = self.0.lock();
         let faults =
             records.faults.iter().filter(|fault| fault.end.is_none_or(|end| end.plus(AFTERMATH) > begun));
         let needs_store = !["push", MEMORY_QUERY].contains(&kind);

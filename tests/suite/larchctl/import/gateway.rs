@@ -99,7 +99,8 @@ pub(crate) fn rewriting(
 #[expect(clippy::disallowed_methods, reason = "the threads end with the test")]
 pub(crate) fn serve(answer: impl Fn(&Request, &TcpStream) -> String + Send + Sync + 'static) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
-    let (address, answer) = (listener.local_addr().expect("an address"), Arc::new(answer));
+    let address = listener.local_addr().expect("an address");
+    let answer = Arc::new(answer);
     std::thread::spawn(move || {
         for mut client in listener.incoming().flatten() {
             let answer = Arc::clone(&answer);

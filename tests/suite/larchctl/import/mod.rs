@@ -139,7 +139,8 @@ fn history_arrives_once_despite_faults_and_kills() {
     let count: i64 =
         std::env::var("LARCH_SOAK_IMPORT_LINES").map_or(3000, |text| text.parse().expect("a number"));
     let mut lines = history(count);
-    let (source, target) = (Larch::with_settings(SOURCE, ""), Larch::with_settings(READABLE_TARGET, ""));
+    let source = Larch::with_settings(SOURCE, "");
+    let target = Larch::with_settings(READABLE_TARGET, "");
     let (older, newer) = lines.split_at(lines.len() / 2);
     push(&source, older);
     source.flush();
@@ -147,10 +148,8 @@ fn history_arrives_once_despite_faults_and_kills() {
     let is_live = |line: &&Line| line.0["service_name"] == "shop" && line.1 > START + 5 * HOUR / 2;
     push(&target, &Vec::from_iter(lines.iter().filter(is_live).cloned()));
 
-    let (loki, larch) = (
-        Gateway::start(source.address(), Manner::FaultyLoki),
-        Gateway::start(target.address(), Manner::Larch),
-    );
+    let loki = Gateway::start(source.address(), Manner::FaultyLoki);
+    let larch = Gateway::start(target.address(), Manner::Larch);
     let mut command =
         import(&target, loki.address, &["--from", "2026-09-30 20:00", "--to", "2026-10-01 04:00", "--yes"]);
     command.env("LARCH_ADDR", larch.address.to_string()).stdout(Stdio::piped());
@@ -195,7 +194,8 @@ fn reports_what_differs_and_copies_it_later() {
     let source = Larch::with_settings(&format!("{SOURCE}, max_entries_limit_per_query: 100"), "");
     let target = Larch::with_settings(&format!("{TARGET}, max_line_size: 20"), "");
     let loki = Gateway::start(source.address(), Manner::Loki);
-    let (shop, other) = (json!({"service_name": "shop"}), json!({"job": "other"}));
+    let shop = json!({"service_name": "shop"});
+    let other = json!({"job": "other"});
     let step = |arguments: &[&str]| transcript(import(&target, loki.address, &[&DAY, arguments].concat()));
     source
         .push(shop.clone(), (0..250).map(|number| (START + number * 60 * SECOND, format!("order {number}"))));
@@ -224,12 +224,10 @@ fn verifies_more_lines_with_one_timestamp_than_a_query_of_larch_returns() {
 
 #[test]
 fn refuses_before_it_reads() {
-    let (off, target) = (
-        Larch::start(),
-        Larch::with_settings(
-            "import_rate_mb: 1, retention_period: 30d",
-            "compactor: {retention_enabled: true}",
-        ),
+    let off = Larch::start();
+    let target = Larch::with_settings(
+        "import_rate_mb: 1, retention_period: 30d",
+        "compactor: {retention_enabled: true}",
     );
     let loki = Gateway::start(off.address(), Manner::Loki).address;
     let denying = serve(|_, _| response(401, "no org id"));
@@ -308,8 +306,9 @@ fn a_cluster_forwards_imports_and_merges_them_with_live_lines() {
     ];
     let limits = "limits_config: {import_rate_mb: 1, max_global_streams_per_user: 1, max_entries_limit_per_query: 1000000}";
     let cluster = Cluster::start_with(&nodes, limits, &REPLICATED);
-    let (mut client, recent, old) =
-        (cluster.node("a").client(), now().nanos(), now().nanos() - 20 * 24 * HOUR);
+    let mut client = cluster.node("a").client();
+    let recent = now().nanos();
+    let old = now().nanos() - 20 * 24 * HOUR;
     let level = json!({"detected_level": "error"});
     let streams = json!({"streams": [
         {"labels": r#"{env="prod"}"#, "entries": [[old.to_string(), "old", level]]},

@@ -21,7 +21,8 @@ fn expired_lines_are_copied_once_the_retention_is_longer() {
 
 #[test]
 fn lines_of_a_delete_request_are_skipped_until_it_is_cancelled() {
-    let (source, target) = (Larch::with_settings(SOURCE, ""), Larch::with_settings(TARGET, RETENTION));
+    let source = Larch::with_settings(SOURCE, "");
+    let target = Larch::with_settings(TARGET, RETENTION);
     let lines = [(START, "user-42"), (START, "user-7"), (START + HOUR, "user-42")];
     for app in ["shop", "blog"] {
         source.push(json!({"app": app}), lines.map(|(time, line)| (time, line.to_owned())));
@@ -42,7 +43,8 @@ fn lines_of_a_delete_request_are_skipped_until_it_is_cancelled() {
 
 #[test]
 fn a_failed_slice_is_copied_by_an_import_with_another_start_and_selector() {
-    let (source, target) = (Larch::with_settings(SOURCE, ""), Larch::with_settings(TARGET, ""));
+    let source = Larch::with_settings(SOURCE, "");
+    let target = Larch::with_settings(TARGET, "");
     let push_at =
         |labels, minute: i64| source.push(labels, [(START + minute * 60 * SECOND, "line".to_owned())]);
     let step = |from, flag| {

@@ -10,10 +10,10 @@ const RULES: &str = r#"ingest_rules_key: 0123456789abcdef0123456789abcdef, inges
 
 #[test]
 fn verification_accounts_for_the_rules() {
-    let (source, target) =
-        (Larch::with_settings(SOURCE, ""), Larch::with_settings(&format!("{READABLE_TARGET}, {RULES}"), ""));
-    let (shop, old) =
-        (json!({"service_name": "shop", "owner": "kim@example.org"}), json!({"app": "old", "env": "prod"}));
+    let source = Larch::with_settings(SOURCE, "");
+    let target = Larch::with_settings(&format!("{READABLE_TARGET}, {RULES}"), "");
+    let shop = json!({"service_name": "shop", "owner": "kim@example.org"});
+    let old = json!({"app": "old", "env": "prod"});
     let line =
         |labels: &Value, text: &str| (labels.clone(), START, text.to_owned(), json!({"password": "okapi"}));
     let mut lines =
@@ -28,7 +28,8 @@ fn verification_accounts_for_the_rules() {
     let before = command("--verify");
     assert!(before.code == Some(1) && before.stdout.starts_with("Verified 0 lines."), "{before:?}");
 
-    let (report, kept) = (command("--yes").ok(), stored().len() + 1);
+    let report = command("--yes").ok();
+    let kept = stored().len() + 1;
     assert!((30..80).contains(&kept) && !format!("{:?}", stored()).contains("okapi"), "{kept}");
     let dropped = format!("{} lines skipped: dropped by an ingest rule", lines.len() - kept);
     assert!(report.starts_with(&format!("Verified {kept} lines")) && report.contains(&dropped), "{report}");

@@ -123,7 +123,8 @@ fn charts(records: &[Record]) -> Vec<Question> {
 
 #[test]
 fn questions_in_the_dialect_of_seq() {
-    let (server, records) = (Server::start(""), generate(fields));
+    let server = Server::start("");
+    let records = generate(fields);
     push(&server, "pushed", &records, "service", line);
     let events: String = records.iter().map(event).collect();
     let answer = server.larch.request("POST", "/api/events/raw?clef", &[("x-scope-orgid", "seq")], &events);

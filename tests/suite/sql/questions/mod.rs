@@ -110,7 +110,8 @@ impl Question {
 
 /// Records with distinct times, oldest first.
 fn generate(fields: impl Fn(&mut StdRng) -> Value) -> Vec<Record> {
-    let (mut random, end) = (StdRng::seed_from_u64(1), Timestamp::from_millis(now().millis()));
+    let mut random = StdRng::seed_from_u64(1);
+    let end = Timestamp::from_millis(now().millis());
     let each = RECORDS / AGES.len() as i64;
     let mut records = Vec::new();
     for (youngest, oldest) in AGES {

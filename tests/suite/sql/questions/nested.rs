@@ -15,7 +15,8 @@ fn fields(random: &mut StdRng) -> Value {
     // Some routes never fail.
     let level = if random.random_ratio(route / 3, 20) { "ERROR" } else { "INFO" };
     let took_ms = f64::from(random.random_range(0..400_000)) / 100.0;
-    let (account, address) = (skewed(random, "kim@example.org", 60), skewed(random, "192.0.2.", 40));
+    let account = skewed(random, "kim@example.org", 60);
+    let address = skewed(random, "192.0.2.", 40);
     let mut fields = match random.random_range(0..12) {
         0 | 1 => json!({"level": "WARNING", "logger": "orchard.accounts",
             "message": format!("{REFUSED}: wrong password"), "account": account, "address": address}),
@@ -176,7 +177,8 @@ fn about_jobs(records: &[Record]) -> Vec<Question> {
 
 /// LogQL cannot ask these.
 fn across_records(records: &[Record]) -> Vec<Question> {
-    let (mut joined, mut ranked) = (Vec::new(), Vec::new());
+    let mut joined = Vec::new();
+    let mut ranked = Vec::new();
     for (key, members) in groups(records, |record| record.has("request_id"), &["request_id"]) {
         for first in members.iter().filter(|record| record.is("source", "accounts") && record.age < DAY) {
             for second in members.iter().filter(|record| record.is("source", "billing")) {
@@ -231,7 +233,8 @@ fn questions(records: &[Record]) -> Vec<Question> {
 
 #[test]
 fn questions_about_nested_records() {
-    let (server, records) = (Server::start(""), generate(fields));
+    let server = Server::start("");
+    let records = generate(fields);
     push(&server, "nested", &records, "source", |record| line(record, true));
     push(&server, "top", &records, "source", |record| line(record, false));
     let mut at_the_top = questions(&records);

@@ -114,7 +114,8 @@ impl Shape {
     }
 
     fn line(&self, random: &mut StdRng) -> (String, BTreeMap<&'static str, String>) {
-        let (mut members, mut fields) = (Vec::new(), BTreeMap::new());
+        let mut members = Vec::new();
+        let mut fields = BTreeMap::new();
         for &(name, kind) in &self.fields {
             let source = pick(random, kind);
             let text = text_of(source);
@@ -158,7 +159,8 @@ pub(super) fn lines(random: &mut StdRng, start: Timestamp) -> Vec<Line> {
         let in_metadata: Vec<&str> = NAMES.into_iter().filter(|_| random.random_ratio(1, 2)).collect();
         streams.push((labels, in_metadata, [Shape::new(random), Shape::new(random)]));
     }
-    let (mut lines, mut seen) = (Vec::new(), BTreeSet::new());
+    let mut lines = Vec::new();
+    let mut seen = BTreeSet::new();
     for _ in 0..STREAMS * ROWS_PER_STREAM {
         let stream = random.random_range(0..STREAMS);
         let (labels, in_metadata, shapes) = &streams[stream];
@@ -170,7 +172,8 @@ pub(super) fn lines(random: &mut StdRng, start: Timestamp) -> Vec<Line> {
                 (text, Some(fields))
             }
         };
-        let (time, metadata) = (time(random, start), pairs(random, in_metadata));
+        let time = time(random, start);
+        let metadata = pairs(random, in_metadata);
         if seen.insert((stream, time, text.clone())) {
             lines.push(Line { stream, time, text, labels: labels.clone(), metadata, fields });
         }

@@ -46,10 +46,12 @@ fn push(server: &Server, tenant: &str, lines: &[Line]) {
 
 #[test]
 fn pushdown_changes_no_answer() {
-    let (server, mut problems) = (Server::start(""), Vec::new());
+    let server = Server::start("");
+    let mut problems = Vec::new();
     for seed in seeds() {
         let mut writer = Writer { random: StdRng::seed_from_u64(seed), start: start() };
-        let (tenant, lines) = (format!("seed-{seed}"), data::lines(&mut writer.random, writer.start));
+        let tenant = format!("seed-{seed}");
+        let lines = data::lines(&mut writer.random, writer.start);
         // A tenth of the lines is both stored and fresh.
         push(&server, &tenant, &lines[..lines.len() * 11 / 20]);
         server.flush();
@@ -79,7 +81,8 @@ fn compare(server: &Server, tenant: &str, statement: &Statement) -> Result<usize
             status => Err(format!("pushdown={pushdown}: {status} {}", answer.body)),
         }
     };
-    let (got, wanted) = (ask("true")?, ask("false")?);
+    let got = ask("true")?;
+    let wanted = ask("false")?;
     if (&got.names, &got.types) != (&wanted.names, &wanted.types) {
         return Err(format!("{:?} {:?}, not {:?} {:?}", got.names, got.types, wanted.names, wanted.types));
     }
@@ -100,15 +103,16 @@ fn inner_rows(rows: &[Row]) -> Vec<Row> {
 /// Both sides of the test above find values with the same code.
 #[test]
 fn each_name_has_its_value_in_fresh_and_stored_rows() {
-    let (server, mut problems) = (Server::start(""), Vec::new());
+    let server = Server::start("");
+    let mut problems = Vec::new();
     let columns = NAMES.map(|name| format!("{name}, label('{name}'), meta('{name}'), field('{name}')"));
     let statement = format!(
         "SELECT timestamp, service_name, line, meta('detected_level'), {} FROM logs",
         columns.join(", ")
     );
     for seed in seeds() {
-        let (tenant, lines) =
-            (format!("seed-{seed}"), data::lines(&mut StdRng::seed_from_u64(seed), start()));
+        let tenant = format!("seed-{seed}");
+        let lines = data::lines(&mut StdRng::seed_from_u64(seed), start());
         push(&server, &tenant, &lines);
         let fresh = rows_of(&server.table(&tenant, &statement));
         server.flush();

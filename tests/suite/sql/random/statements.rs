@@ -100,7 +100,8 @@ impl Writer {
             conditions.push(format!("logql('{}')", self.pick(&LOG_QUERIES)));
         }
         if is_on_logs && self.random.random_ratio(1, 6) {
-            let (place, name) = (self.pick(&["label", "meta", "field"]), self.pick(&NAMES));
+            let place = self.pick(&["label", "meta", "field"]);
+            let name = self.pick(&NAMES);
             let test = self.pick(&["= 'ann'", "IS NULL", "IS NOT NULL", "<> 'ann'", "> 0"]);
             conditions.push(format!("{place}('{name}') {test}"));
         }
@@ -108,13 +109,16 @@ impl Writer {
     }
 
     fn page(&mut self, from: &str) -> String {
-        let (columns, direction) = (self.columns("c", Self::value), self.pick(&["", " DESC"]));
-        let (limit, offset) = (self.limit(), self.pick(&["", "", " OFFSET 3", " OFFSET 150"]));
+        let columns = self.columns("c", Self::value);
+        let direction = self.pick(&["", " DESC"]);
+        let limit = self.limit();
+        let offset = self.pick(&["", "", " OFFSET 3", " OFFSET 150"]);
         format!("SELECT timestamp, {columns} {from} ORDER BY timestamp{direction} LIMIT {limit}{offset}")
     }
 
     fn groups(&mut self, from: &str) -> String {
-        let (first, values) = (self.key(), self.columns("v", Self::aggregate));
+        let first = self.key();
+        let values = self.columns("v", Self::aggregate);
         let having = self.pick(&["", "", " HAVING count(*) > 3", " HAVING max(n) > 1"]);
         match self.key() {
             second if second != first && self.random.random() => {
@@ -125,8 +129,10 @@ impl Writer {
     }
 
     fn two_scans(&mut self, from: &str) -> String {
-        let (name, other) = (self.name(), format!("FROM logs{}", self.filter(true)));
-        let (left, right) = (format!("SELECT {name} AS k {from}"), format!("SELECT {name} AS k {other}"));
+        let name = self.name();
+        let other = format!("FROM logs{}", self.filter(true));
+        let left = format!("SELECT {name} AS k {from}");
+        let right = format!("SELECT {name} AS k {other}");
         match self.random.random_range(0..4) {
             0 => format!("SELECT k, count(*) FROM ({left} UNION ALL {right}) GROUP BY k"),
             1 => format!("{left} EXCEPT {right}"),
@@ -160,7 +166,8 @@ impl Writer {
     }
 
     fn aggregate(&mut self) -> String {
-        let (name, function) = (self.name(), self.pick(&["sum", "avg", "min", "max", "count"]));
+        let name = self.name();
+        let function = self.pick(&["sum", "avg", "min", "max", "count"]);
         let call = match self.random.random_range(0..14) {
             0..=2 => "count(*)".to_owned(),
             3 => format!("count(DISTINCT {name})"),
@@ -190,8 +197,11 @@ impl Writer {
     }
 
     fn test(&mut self) -> String {
-        let (name, not) = (self.name(), self.pick(&["", "", "NOT "]));
-        let (operator, text, number) = (self.pick(&COMPARISONS), self.text(), self.pick(&NUMBERS));
+        let name = self.name();
+        let not = self.pick(&["", "", "NOT "]);
+        let operator = self.pick(&COMPARISONS);
+        let text = self.text();
+        let number = self.pick(&NUMBERS);
         let searched = self.pick(&[name, "line", "message"]);
         match self.random.random_range(0..24) {
             0..=3 => format!("{name} {operator} {text}"),
@@ -218,8 +228,8 @@ impl Writer {
     }
 
     fn time_bound(&mut self) -> String {
-        let (first, second) =
-            (data::time(&mut self.random, self.start), data::time(&mut self.random, self.start));
+        let first = data::time(&mut self.random, self.start);
+        let second = data::time(&mut self.random, self.start);
         match self.random.random_range(0..8) {
             0 => format!("timestamp BETWEEN '{}' AND '{}'", first.min(second), first.max(second)),
             1 => format!("'{first}' {} timestamp", self.pick(&COMPARISONS)),

@@ -165,8 +165,8 @@ pub(super) fn start_writer(
     let script = format!(
         "for n in $(seq {LINES}); do echo {pod} $n; done; sleep 1; for n in $(seq {LINES}); do echo {pod} again; done"
     );
-    let (image, place) =
-        (format!("--image={shell}"), format!("--overrides={}", json!({"spec": {"nodeName": node}})));
+    let image = format!("--image={shell}");
+    let place = format!("--overrides={}", json!({"spec": {"nodeName": node}}));
     namespace.kubectl(&[
         "run",
         pod,

@@ -61,7 +61,10 @@ impl Client {
         failures: Failures,
         step: impl FnOnce() -> Result<(), Failure> + Send,
     ) -> Result<(), Failure> {
-        let (start, mut rounds, mut failed, mut slowest) = (now(), 0, 0, Duration::ZERO);
+        let start = now();
+        let mut rounds = 0;
+        let mut failed = 0;
+        let mut slowest = Duration::ZERO;
         let seconds = || now().saturating_sub(start).as_secs();
         let load = scope(|scope| {
             let step = scope.spawn(step);

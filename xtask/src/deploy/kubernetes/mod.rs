@@ -33,7 +33,8 @@ const SIDE_BY_SIDE: Duration = Duration::from_secs(60);
 pub(crate) fn run(root: &Path, args: &[String]) -> Result<bool, Failure> {
     let mut flags = Flags::parse(args)?;
     let options = image::Options::take(&mut flags);
-    let (load, previous) = (flags.take("--load"), flags.take("--previous"));
+    let load = flags.take("--load");
+    let previous = flags.take("--previous");
     let minio = flags.take("--minio").unwrap_or_else(|| MINIO.to_owned());
     let busybox = flags.take("--busybox").unwrap_or_else(|| BUSYBOX.to_owned());
     let steps = walk::choose(flags.take("--steps").as_deref().unwrap_or(".."))?;

@@ -82,7 +82,8 @@ impl Namespace {
         let random = |bytes: &str| {
             require(Command::new("openssl").args(["rand", "-hex", bytes])).map(|hex| hex.trim().to_owned())
         };
-        let (folder, id) = (TemporaryFolder::new()?, random("8")?);
+        let folder = TemporaryFolder::new()?;
+        let id = random("8")?;
         let key = folder.path.join("admin-key");
         write(&key, &format!("larch_{id}_{}", random("32")?))?;
         let digest = require(Command::new("openssl").args(["dgst", "-sha256", "-r"]).arg(key))?;

@@ -140,7 +140,8 @@ fn agent_key(walk: &mut Walk<'_>, _: &Step) -> Result<(), Failure> {
 
 /// Some lines are in the local store, and later ones only in the write-ahead log.
 fn bucket(walk: &mut Walk<'_>, step: &Step) -> Result<(), Failure> {
-    let (namespace, client) = (walk.namespace, &mut walk.client);
+    let namespace = walk.namespace;
+    let client = &mut walk.client;
     // An ingester keeps its files for half an hour, and would upload those that the bucket lacks.
     let forget_files = || namespace.upgrade(&["--set=config.ingester.keep_handed_over=1s"]);
     client.during("bucket: let the lines age", Failures::Allowed, forget_files)?;
@@ -186,7 +187,8 @@ fn mistakes(walk: &mut Walk<'_>, step: &Step) -> Result<(), Failure> {
 
 /// A pod on a new disk is ready, but no other one may be evicted until the ingester of its old disk is taken over.
 fn lost_disk(walk: &mut Walk<'_>, step: &Step) -> Result<(), Failure> {
-    let (namespace, scheme) = (walk.namespace, walk.client.scheme);
+    let namespace = walk.namespace;
+    let scheme = walk.client.scheme;
     let expect_budget = |count: &str| {
         let allowed = ["get", "pdb", "larch-ingester", "--output=jsonpath={.status.disruptionsAllowed}"];
         ensure(namespace.kubectl(&allowed)? == count, &format!("the disruption budget is not {count}"))
@@ -224,8 +226,10 @@ fn tls(walk: &mut Walk<'_>, step: &Step) -> Result<(), Failure> {
 
 /// Turns access control on and off. The proxy of the API server removes credentials, so the client pauses in between.
 fn access(walk: &mut Walk<'_>, _: &Step) -> Result<(), Failure> {
-    let (namespace, client) = (walk.namespace, &mut walk.client);
-    let (secret, ingress) = ("--set=access.secret=access", "--set=ingress.enabled=true,ingress.host=logs");
+    let namespace = walk.namespace;
+    let client = &mut walk.client;
+    let secret = "--set=access.secret=access";
+    let ingress = "--set=ingress.enabled=true,ingress.host=logs";
     expect_refusal(namespace, &[secret], "does not exist")?;
     namespace.create_access_secret()?;
     expect_refusal(namespace, &[secret, "--set=monitoring.serviceMonitor=true"], "no entry monitor-key")?;

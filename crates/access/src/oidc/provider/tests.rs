@@ -58,7 +58,8 @@ fn remote(issuer: Arc<Mutex<Issuer>>) -> Remote {
             issuer.fetches += 1;
             issuer.discovery.clone()
         };
-        let (is_down, latency) = (issuer.is_down, issuer.latency);
+        let is_down = issuer.is_down;
+        let latency = issuer.latency;
         Box::pin(async move {
             tokio::time::sleep(latency).await;
             if is_down { Err("refused".to_owned()) } else { Ok(Response::new(Bytes::from(body.to_string()))) }

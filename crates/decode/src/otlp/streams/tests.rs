@@ -49,8 +49,8 @@ fn shown(request: &ExportLogsServiceRequest, limits: &OtlpLimits) -> Vec<String>
             let time = entry.time.timestamp().unwrap().nanos();
             let mut row = format!("{labels} {time} {}", String::from_utf8_lossy(&entry.line));
             for pair in entry.metadata {
-                let (name, value) =
-                    (String::from_utf8_lossy(&pair.name), String::from_utf8_lossy(&pair.value));
+                let name = String::from_utf8_lossy(&pair.name);
+                let value = String::from_utf8_lossy(&pair.value);
                 row.push_str(&format!(" | {name}={value}"));
             }
             out.push(row);

@@ -119,7 +119,8 @@ impl MetricEvaluation {
         for subquery in &mut self.subqueries {
             subquery.finish();
         }
-        let (scans, subqueries) = (&mut self.scans, &mut self.subqueries);
+        let scans = &mut self.scans;
+        let subqueries = &mut self.subqueries;
         let mut series = |leaf, time| match leaf {
             Leaf::Range(place) => scans[place].evaluate(time),
             Leaf::Subquery(place) => Ok(subqueries[place].at(time)),

@@ -170,7 +170,8 @@ impl Planner<'_> {
 }
 
 fn open_binary<'q>(binary: &'q BinaryExpr, pending: &mut Vec<Node<'q>>) -> Result<(), EvalError> {
-    let (op, return_bool) = (binary.op, binary.return_bool);
+    let op = binary.op;
+    let return_bool = binary.return_bool;
     let (literal, side, other) = match (&binary.left, &binary.right) {
         (MetricExpr::Literal(value), other) => (*value, Side::Left, other),
         (other, MetricExpr::Literal(value)) => (*value, Side::Right, other),
@@ -219,7 +220,8 @@ pub(super) fn evaluate(
                 vector::with_literal(*op, *return_bool, *literal, *side, operand())
             }
             Operator::Combine { op, return_bool, matching } => {
-                let (right, left) = (operand(), operand());
+                let right = operand();
+                let left = operand();
                 vector::combine(*op, *return_bool, matching.as_ref(), left, right, budget)?
             }
             Operator::Replace(replace) => replace.apply(operand(), budget)?,

@@ -43,7 +43,8 @@ pub type SeriesLabels<'r> = Vec<(&'r str, Cow<'r, str>)>;
 
 impl Sampler {
     pub fn new(query: &RangeQuery) -> Result<Self, EvalError> {
-        let (aggregation, pushed) = (&query.aggregation, query.pushed.as_ref());
+        let aggregation = &query.aggregation;
+        let pushed = query.pushed.as_ref();
         let range = &aggregation.range;
         let scan = range_scan(aggregation, pushed);
         let hints = match scan.labels {

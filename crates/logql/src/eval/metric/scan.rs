@@ -108,7 +108,8 @@ impl RangeScan {
     /// because its window starts first.
     fn is_seen(&self, time: Timestamp) -> bool {
         let wide = |time: Timestamp| i128::from(time.nanos());
-        let (start, end) = (wide(self.steps.start()), wide(self.steps.end()));
+        let start = wide(self.steps.start());
+        let end = wide(self.steps.end());
         let needed = wide(time) + i128::from(self.offset.nanos());
         let step = if needed <= start {
             start

@@ -31,7 +31,8 @@ pub struct Window<'a> {
 
 /// Returns `None` if the window is empty. Only `quantile_over_time` reads `quantile`.
 pub fn evaluate(op: RangeOp, quantile: f64, window: Window<'_>) -> Option<f64> {
-    let (first, last) = (window.points.first()?, window.points.last()?);
+    let first = window.points.first()?;
+    let last = window.points.last()?;
     let seconds = window.range.as_secs_f64();
     Some(match op {
         RangeOp::CountOverTime => window.points.len() as f64,

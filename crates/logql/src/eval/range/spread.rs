@@ -4,7 +4,9 @@ use super::Point;
 
 /// Welford's algorithm, in one pass.
 pub(super) fn variance(points: &[Point]) -> f64 {
-    let (mut count, mut mean, mut squares) = (0.0, 0.0, 0.0);
+    let mut count = 0.0;
+    let mut mean = 0.0;
+    let mut squares = 0.0;
     for point in points {
         count += 1.0;
         let delta = point.value - mean;

@@ -81,7 +81,8 @@ fn pairs(
     budget: &mut OperatorBudget<'_>,
 ) -> Result<Vector, EvalError> {
     let group = matching.and_then(|matching| matching.group.as_ref());
-    let (many_side, included) = (group.map(|group| group.many), group.map_or(0, |group| group.include.len()));
+    let many_side = group.map(|group| group.many);
+    let included = group.map_or(0, |group| group.include.len());
     let (many, one, one_side) = match many_side {
         Some(Side::Right) => (right, left, Side::Left),
         Some(Side::Left) | None => (left, right, Side::Right),

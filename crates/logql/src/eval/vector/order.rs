@@ -41,7 +41,8 @@ pub(crate) fn top(
 }
 
 fn compare(direction: Direction, left: &Sample, right: &Sample) -> Ordering {
-    let (left, right) = (left.value, right.value);
+    let left = left.value;
+    let right = right.value;
     let by_value = left.partial_cmp(&right).unwrap_or_else(|| left.is_nan().cmp(&right.is_nan()));
     if direction == Direction::Descending && !left.is_nan() && !right.is_nan() {
         by_value.reverse()

@@ -62,11 +62,13 @@ fn known() -> BTreeSet<&'static str> {
 fn recorded_cases() {
     let rows = dataset::Dataset::load();
     let known = known();
-    let (mut evaluated, mut met) = (0, BTreeSet::new());
+    let mut evaluated = 0;
+    let mut met = BTreeSet::new();
     let mut differences = Vec::new();
     for line in CASES.lines() {
         let case: Value = serde_json::from_str(line).expect(line);
-        let (id, feature) = (text(&case, "id"), text(&case, "feature"));
+        let id = text(&case, "id");
+        let feature = text(&case, "feature");
         if !FEATURES.contains(&feature) {
             continue;
         }

@@ -36,11 +36,13 @@ impl Request {
             flags.as_deref().is_some_and(|flags| flags.split(',').any(|f| f == "categorize-labels"));
         if text(case, "path") == "/loki/api/v1/query" {
             let time = timestamp(param("time")?)?;
-            let (start, direction) = (time.minus(Span::from_hours(1)), Direction::Backward);
+            let start = time.minus(Span::from_hours(1));
+            let direction = Direction::Backward;
             let logs = LogParams { start, end: time, direction, limit, interval: Span::ZERO, now: time };
             return Some(Self { query, logs, steps: Steps::at(time), is_categorized, flags });
         }
-        let (start, end) = (timestamp(param("start")?)?, timestamp(param("end")?)?);
+        let start = timestamp(param("start")?)?;
+        let end = timestamp(param("end")?)?;
         let default = Span::from_secs((end.since(start).nanos() / 250_000_000_000).max(1));
         let step = param("step").map_or(Some(default), span)?;
         if step.nanos() <= 0 || end.since(start).nanos() / step.nanos() > MAX_POINTS {

@@ -77,7 +77,8 @@ impl Case {
         let (logs, steps) = if let Some(at) = time("at") {
             (instant(at, limit), Steps::at(at))
         } else {
-            let (start, end) = (time("from").expect(head), time("to").expect(head));
+            let start = time("from").expect(head);
+            let end = time("to").expect(head);
             let interval = Span::from_secs(number("interval").unwrap_or(0));
             let logs = LogParams { start, end, direction, limit, interval, now: end };
             let step = Span::from_secs(number("step").unwrap_or(1));

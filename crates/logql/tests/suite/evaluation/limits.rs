@@ -101,7 +101,8 @@ fn with_long_label() -> String {
 
 #[test]
 fn operators_count_their_labels() {
-    let (rows, long) = (rows(20), with_long_label());
+    let rows = rows(20);
+    let long = with_long_label();
     let little = EvalLimits { max_memory: ByteSize::mib(8), ..LIMITS };
     let joined = format!(r#"count(count_over_time({{app="a"}} | logfmt [1m]) * on() group_left(x) {long})"#);
     let copied = (0..10)

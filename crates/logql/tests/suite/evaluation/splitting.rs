@@ -84,7 +84,8 @@ fn rows() -> BoxedStrategy<Vec<OwnedRow>> {
 }
 
 fn steps() -> Steps {
-    let (start, end) = (Timestamp::EPOCH, Timestamp::from_secs(SECONDS));
+    let start = Timestamp::EPOCH;
+    let end = Timestamp::from_secs(SECONDS);
     Steps::range(start, end, Span::from_secs(10)).expect("steps")
 }
 

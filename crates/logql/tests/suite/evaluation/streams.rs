@@ -27,7 +27,8 @@ fn rows(query: &str) -> Vec<String> {
     let answer = evaluate(&expr, params, Steps::at(end), &LIMITS, &rows);
     let Ok(Answer::Rows(rows)) = answer else { panic!("{answer:?}") };
     let render = |row: &LogRow| {
-        let (seconds, labels) = (row.timestamp.nanos() / 1_000_000_000, &row.labels);
+        let seconds = row.timestamp.nanos() / 1_000_000_000;
+        let labels = &row.labels;
         format!("{seconds} {} m{} p{}", labels.stream, labels.metadata, labels.parsed)
     };
     rows.iter().map(render).collect()

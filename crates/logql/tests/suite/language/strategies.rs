@@ -124,7 +124,8 @@ pub(crate) fn label_filter() -> BoxedStrategy<LabelFilter> {
     ];
     leaf.prop_recursive(4, 8, 2, |inner| {
         (any::<bool>(), inner.clone(), inner).prop_map(|(and, left, right)| {
-            let (left, right) = (Box::new(left), Box::new(right));
+            let left = Box::new(left);
+            let right = Box::new(right);
             if and { LabelFilter::And(left, right) } else { LabelFilter::Or(left, right) }
         })
     })

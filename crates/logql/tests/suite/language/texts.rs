@@ -87,7 +87,8 @@ fn spellings_of_the_same() {
         (r#"{a="b"} | x = 5"#, r#"{a="b"} | x == 5.0"#),
         (r#"({a="b"} |= "x")"#, r#"{a="b"}|="x""#),
     ] {
-        let (left, right) = (parse(left).unwrap(), parse(right).unwrap());
+        let left = parse(left).unwrap();
+        let right = parse(right).unwrap();
         assert_eq!(left, right);
         assert_eq!(pretty(&left), pretty(&right));
     }

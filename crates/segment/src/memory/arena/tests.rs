@@ -129,7 +129,9 @@ proptest! {
         rows in prop::collection::vec((0_usize..3, 0_i64..9, 0_u128..50, "[a1\0]{0,2}", 0_usize..12), 1..80),
         width in prop::sample::select(vec![1, 1, 1, 100_000]),
     ) {
-        let (arena, mut parts, mut all) = (Arena::new(ROOMY), RowParts::default(), Vec::new());
+        let arena = Arena::new(ROOMY);
+        let mut parts = RowParts::default();
+        let mut all = Vec::new();
         for (index, (number, time, stamp, line, step)) in rows.into_iter().enumerate() {
             let mut row = row(time, (stamp, index as u32), &line.repeat(width));
             if stamp % 3 == 0 {
@@ -218,7 +220,8 @@ fn logged_rows_are_applied() {
     let row = |line| Row { timestamp: Timestamp::EPOCH, line, metadata: &[], level: None };
     let id = StreamId::of(&labels);
     let mut budget = arena.budget();
-    let (small, large) = ([row(b"12345678")], [row(&long)]);
+    let small = [row(b"12345678")];
+    let large = [row(&long)];
     assert_eq!(arena.admit(&part(&labels, id, &small), &mut budget), Ok(()));
     assert_eq!(
         arena.admit(&part(&labels, id, &small), &mut budget),

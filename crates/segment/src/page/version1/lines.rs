@@ -8,12 +8,14 @@ use crate::texts::Texts;
 use crate::wire::{Cursor, put_bytes, put_varint};
 
 pub(crate) fn encode<'a>(lines: impl Iterator<Item = &'a [u8]>, encoder: &mut Encoder) -> Vec<u8> {
-    let (mut lengths, mut joined) = (Vec::new(), Vec::new());
+    let mut lengths = Vec::new();
+    let mut joined = Vec::new();
     for line in lines {
         put_varint(&mut lengths, line.len() as u64);
         joined.extend_from_slice(line);
     }
-    let (mut part, mut out) = (Vec::new(), vec![codec::LINES_SIZED]);
+    let mut part = Vec::new();
+    let mut out = vec![codec::LINES_SIZED];
     encoder.put_blob(&mut part, &lengths);
     put_bytes(&mut out, &part);
     encoder.put_blob(&mut out, &joined);
@@ -32,7 +34,8 @@ pub(crate) fn decode(
         codec::LINES_SIZED => {
             let lengths = decoder.blob(&mut Cursor::new(cursor.bytes()?, section))?;
             let joined = decoder.blob(&mut cursor)?;
-            let (mut lengths, mut joined) = (Cursor::new(&lengths, section), Cursor::new(&joined, section));
+            let mut lengths = Cursor::new(&lengths, section);
+            let mut joined = Cursor::new(&joined, section);
             let mut lines = Texts::with_capacity(rows, joined.remaining() + rows);
             for _ in 0..rows {
                 lines.push(joined.take(lengths.u32()? as usize)?);

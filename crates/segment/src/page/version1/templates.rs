@@ -38,7 +38,8 @@ pub(super) fn decode(cursor: &mut Cursor<'_>, rows: usize, decoder: &mut Decoder
     }
     let mut counts = vec![0; columns];
     used.iter().flat_map(|template| &template.slots).for_each(|(_, column)| counts[*column] += 1);
-    let (mut columns, mut bytes) = (Vec::with_capacity(columns), 0);
+    let mut columns = Vec::with_capacity(columns);
+    let mut bytes = 0;
     for count in counts {
         let values = read_column(cursor, count, decoder)?;
         bytes += values.bytes.len();
@@ -66,7 +67,8 @@ pub(super) fn decode(cursor: &mut Cursor<'_>, rows: usize, decoder: &mut Decoder
 
 /// Also returns the number of columns. Slots share one if they have the same mark, index and eight bytes before them.
 fn read_templates(text: &[u8]) -> (Vec<Template<'_>>, usize) {
-    let (mut templates, mut columns) = (Vec::new(), HashMap::default());
+    let mut templates = Vec::new();
+    let mut columns = HashMap::default();
     for mut rest in text.split(|byte| *byte == SEPARATOR) {
         let mut slots = Vec::new();
         while let Some(at) = memchr::memchr2(1, 2, rest) {
@@ -101,8 +103,8 @@ fn read_column(cursor: &mut Cursor<'_>, count: usize, decoder: &mut Decoder) -> 
         encoding => {
             let format = cursor.u8()?;
             for digits in read_numbers(encoding, cursor, count)? {
-                let (start, width) =
-                    (values.bytes.len(), if format == PREFIXED { 0 } else { u16::from(format) });
+                let start = values.bytes.len();
+                let width = if format == PREFIXED { 0 } else { u16::from(format) };
                 Notation::Decimal.print(Number { digits, format: width << 8 }, &mut values.bytes);
                 if format == PREFIXED {
                     values.bytes.remove(start);
@@ -118,7 +120,8 @@ fn read_numbers(encoding: u8, cursor: &mut Cursor<'_>, count: usize) -> Result<V
     let mut numbers = Vec::with_capacity(count);
     match encoding {
         0 => {
-            let (least, width) = (cursor.varint()?, cursor.at_most(64)? as u32);
+            let least = cursor.varint()?;
+            let width = cursor.at_most(64)? as u32;
             unpack(cursor.take(packed_len(count, width))?, width, count, |above| {
                 numbers.push(least.wrapping_add(above))
             });

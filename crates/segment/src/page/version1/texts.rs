@@ -23,7 +23,8 @@ pub(crate) fn decode(
     decoder: &mut Decoder,
 ) -> Result<Values<'static>, Corrupt> {
     let mut cursor = Cursor::new(page, section);
-    let (mut entries, mut codes) = (Texts::with_capacity(0, 0), None);
+    let mut entries = Texts::with_capacity(0, 0);
+    let mut codes = None;
     match cursor.u8()? {
         codec::TEXT_STRINGS => entries = lines::decode(cursor.rest(), count, section, decoder)?,
         codec::TEXT_CONSTANT => {
@@ -46,7 +47,8 @@ pub(crate) fn decode(
             read_decimals(&mut cursor, count, scale, &mut entries)?;
         }
         codec::TEXT_HEX => {
-            let (is_upper, len) = (cursor.at_most(1)? == 1, cursor.count()?);
+            let is_upper = cursor.at_most(1)? == 1;
+            let len = cursor.count()?;
             for _ in 0..count {
                 put_hex(&mut entries.bytes, cursor.take(len)?, is_upper);
                 entries.end();
@@ -74,7 +76,8 @@ fn read_decimals(cursor: &mut Cursor<'_>, count: usize, scale: u16, out: &mut Te
         numbers = times::decode(cursor.rest(), count)
             .map_err(|_| cursor.corrupt("ascending numbers do not decode"))?;
     } else {
-        let (least, width) = (cursor.signed()?, cursor.at_most(64)? as u32);
+        let least = cursor.signed()?;
+        let width = cursor.at_most(64)? as u32;
         let packed = cursor.take(packed_len(count, width))?;
         unpack(packed, width, count, |above| numbers.push(least.wrapping_add(above as i64)));
     }

@@ -171,12 +171,14 @@ impl Chunk {
         decoder: &mut Decoder,
     ) -> Result<OptionalTexts, ReadError> {
         let shapes = self.shapes(decoder)?;
-        let (page, count) =
-            (self.page(Column::Metadata(number as u32))?, shapes.values_at(Place::Column(number)));
+        let page = self.page(Column::Metadata(number as u32))?;
+        let count = shapes.values_at(Place::Column(number));
         let page = ValuesPage::open(page, count, Section::Metadata, decoder)?;
-        let (mut places, mut indexes) = (shapes.places(number), None);
+        let mut places = shapes.places(number);
+        let mut indexes = None;
         if let Some(rows) = rows {
-            let (indexes, mut picked) = (indexes.insert(Vec::new()), vec![NONE; self.rows()]);
+            let indexes = indexes.insert(Vec::new());
+            let mut picked = vec![NONE; self.rows()];
             for row in rows {
                 let place = places.as_ref().map_or(*row, |places| places[*row as usize]);
                 if place != NONE {
@@ -200,7 +202,8 @@ impl Chunk {
     fn rest(&self, decoder: &mut Decoder) -> Result<&Rest, ReadError> {
         let shapes = self.shapes(decoder)?;
         once(&self.rest, || {
-            let (page, count) = (self.page(Column::MetadataRest)?, shapes.values_at(Place::Rest));
+            let page = self.page(Column::MetadataRest)?;
+            let count = shapes.values_at(Place::Rest);
             let page = ValuesPage::open(page, count, Section::Metadata, decoder)?;
             let values = page.values(Picks { indexes: None, times: &[] }, decoder)?;
             Ok(Rest {

@@ -216,7 +216,8 @@ impl Chunk {
     pub fn fields(&self, decoder: &mut Decoder) -> Result<Option<Fields<'_>>, ReadError> {
         let Some((lines, pages)) = self.head(decoder)? else { return Ok(None) };
         let (skeletons, columns) = lines.templates().ok_or(NO_SKELETONS)?;
-        let (of_rows, times) = (skeletons.codes(pages, decoder)?, self.times_for(lines)?);
+        let of_rows = skeletons.codes(pages, decoder)?;
+        let times = self.times_for(lines)?;
         Ok(Some(Fields { skeletons, columns, pages, of_rows, times }))
     }
 

@@ -10,7 +10,8 @@ use crate::catalog::testing::{entry, fact, partition};
 use larch_testkit::fuzz::mutations;
 
 fn add() -> (Fact, Vec<u8>) {
-    let (small, large) = (SegmentEntry { object_bytes: 1000, footer_offset: 10, ..entry(1, 0) }, entry(2, 0));
+    let small = SegmentEntry { object_bytes: 1000, footer_offset: 10, ..entry(1, 0) };
+    let large = entry(2, 0);
     let embedded = Bytes::from(vec![7; 1000]);
     let given = [(small, Some(embedded)), (large, None)];
     let (bytes, entries) = encode_add(FactId::from_u128(11), partition(), &given, &[]);
@@ -51,7 +52,8 @@ fn facts_come_back() {
 fn ids_that_earlier_versions_did_not_write_come_back() {
     let ids = [FactId::from_u128(3), FactId::from_u128(4)];
     let add = fact(11, FactBody::Add { entries: vec![entry(1, 0)], earlier: ids.to_vec() });
-    let (sets, folds) = (CatalogSets::default(), [swap().name()].into());
+    let sets = CatalogSets::default();
+    let folds = [swap().name()].into();
     let snap = fact(13, FactBody::Snap { sets, folds, missing: ids.into() });
     for fact in [add, snap] {
         assert_eq!(Fact::decode(fact.name(), &fact.encode()), Ok(fact.clone()));
@@ -157,7 +159,9 @@ fn a_later_version_may_say_more_of_an_entry() {
 
 #[test]
 fn no_bytes_break_the_reader() {
-    let (swap, snap, (_, add)) = (swap().encode(), snap().encode(), add());
+    let swap = swap().encode();
+    let snap = snap().encode();
+    let (_, add) = add();
     mutations(&[&swap, &snap, &add[..400], b""], fuzz_fact);
 }
 

@@ -42,7 +42,8 @@ fn all(facts: &[Fact]) -> CatalogSets {
 
 /// The expected sets: all added ids without the removed ones.
 fn model(facts: &[Fact]) -> (BTreeSet<SegmentId>, BTreeSet<SegmentId>) {
-    let (mut added, mut removed) = (BTreeSet::new(), BTreeSet::new());
+    let mut added = BTreeSet::new();
+    let mut removed = BTreeSet::new();
     for fact in facts {
         match &fact.body {
             FactBody::Add { entries, .. } => added.extend(entries.iter().map(|entry| entry.id)),

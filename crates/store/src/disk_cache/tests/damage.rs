@@ -107,8 +107,10 @@ async fn a_file_is_gone_while_it_is_in_use() {
 /// The table maps every key to the entry of another tenant with the same length.
 #[tokio::test(start_paused = true)]
 async fn a_table_that_lies() {
-    let (wanted, other) = (IDS[0], IDS[1]);
-    let (tenants, contents) = ([wanted.tenant(), other.tenant()], [wanted.content(), other.content()]);
+    let wanted = IDS[0];
+    let other = IDS[1];
+    let tenants = [wanted.tenant(), other.tenant()];
+    let contents = [wanted.content(), other.content()];
     let keys = [wanted, other].map(|id| {
         let tenant = &tenants[usize::from(id.tenant) - 1];
         EntryKey::of(tenant, id.segment(), &id.range()).unwrap()
@@ -135,7 +137,8 @@ async fn a_table_that_lies() {
 async fn what_is_none_of_ours_stays() {
     let foreign: FileName = "notes.txt".parse().unwrap();
     let unfit: FileName = "0000000003.slab".parse().unwrap();
-    let (notes, text) = (b"remember the milk".to_vec(), vec![7; 5000]);
+    let notes = b"remember the milk".to_vec();
+    let text = vec![7; 5000];
     let dir = dir_of([(&foreign, &notes), (&unfit, &text)]);
     let cache = TestCache::open(Bounds { entries: 1, ..SMALL }, &dir).await;
     for id in IDS {

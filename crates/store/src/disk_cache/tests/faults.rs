@@ -131,7 +131,8 @@ async fn files_that_cannot_be_read_keep_nobody_from_starting() {
 fn a_disk_that_hangs_is_waited_for_no_longer_than_the_deadline() {
     let mut builder = tokio::runtime::Builder::new_current_thread();
     let runtime = builder.enable_time().build().unwrap();
-    let (dir, hold) = (FailingDir::default(), Arc::new(parking_lot::Mutex::new(())));
+    let dir = FailingDir::default();
+    let hold = Arc::new(parking_lot::Mutex::new(()));
     let dir = FailingDir { hold: Arc::clone(&hold), ..dir };
     let env = larch_runtime::Env { compute: larch_runtime::Compute::Threads, ..env() };
     let cache = runtime.block_on(async {
@@ -141,8 +142,10 @@ fn a_disk_that_hangs_is_waited_for_no_longer_than_the_deadline() {
     });
     let held = hold.lock();
     runtime.block_on(async {
-        let (asked, ranges) = (id(1), [id(1).range()]);
-        let (tenant, segment) = (asked.tenant(), asked.segment());
+        let asked = id(1);
+        let ranges = [id(1).range()];
+        let tenant = asked.tenant();
+        let segment = asked.segment();
         let mut read = std::pin::pin!(cache.disk.read(&tenant, segment, &ranges));
         // The read has started, but its caller is gone.
         assert!(futures_util::poll!(read.as_mut()).is_pending());

@@ -89,7 +89,8 @@ impl Id {
 
 impl TestCache {
     async fn try_open(bounds: Bounds, env: Env, dir: Arc<dyn Dir>) -> Result<Self, super::OpenCacheError> {
-        let (registry, scope) = (Registry::default(), Scope::default());
+        let registry = Registry::default();
+        let scope = Scope::default();
         let disk = DiskCache::new(env, &DiskCacheSettings::default(), &registry);
         let disk = DiskCache { bounds, ..disk };
         disk.open(dir, &scope).await?;
@@ -101,7 +102,8 @@ impl TestCache {
     }
 
     fn offer(&self, id: Id, admission: Admission) {
-        let (range, content) = (id.range(), id.content());
+        let range = id.range();
+        let content = id.content();
         self.disk.offer(&id.tenant(), id.segment(), admission, std::iter::once((&range, &content)));
     }
 
@@ -166,7 +168,8 @@ fn dir_of<'a>(files: impl IntoIterator<Item = (&'a FileName, &'a Vec<u8>)>) -> S
 async fn what_is_kept_is_found_again_also_by_the_next_process() {
     let dir = SimDir::new(1);
     let cache = TestCache::open(SMALL, &dir).await;
-    let (footer, page) = (Id::new(1, 1, 900, 100), Id::new(1, 1, 0, 50));
+    let footer = Id::new(1, 1, 900, 100);
+    let page = Id::new(1, 1, 0, 50);
     assert!(!cache.has(footer).await);
     cache.put(footer).await;
     assert!(cache.has(footer).await);
@@ -208,7 +211,8 @@ async fn a_directory_has_one_owner() {
 
 #[tokio::test(start_paused = true)]
 async fn what_was_forgotten_stays_so() {
-    let (kept, gone) = (Id::new(1, 1, 0, 50), Id::new(1, 1, 100, 50));
+    let kept = Id::new(1, 1, 0, 50);
+    let gone = Id::new(1, 1, 100, 50);
     for is_written in [false, true] {
         let dir = SimDir::new(1);
         let cache = TestCache::open(SMALL, &dir).await;
@@ -258,7 +262,8 @@ async fn the_oldest_that_nobody_asks_for_goes() {
 async fn unused_ranges_leave_the_disk_and_used_ones_stay() {
     let dir = SimDir::new(1);
     let cache = TestCache::open(SMALL, &dir).await;
-    let (unused, daily) = (Id::new(0, 1, 0, 100), Id::new(0, 2, 0, 100));
+    let unused = Id::new(0, 1, 0, 100);
+    let daily = Id::new(0, 2, 0, 100);
     let is_on_disk = |id: Id| {
         dir.list().unwrap().iter().any(|name| {
             let file = dir.open(name).unwrap();

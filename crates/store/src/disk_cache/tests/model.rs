@@ -109,7 +109,8 @@ impl Model {
                 self.offered_at_once.remove(&id);
             }
             Step::Stop => {
-                let (cache, next) = (self.cache, TestCache::open(SMALL, &SimDir::new(2)).await);
+                let cache = self.cache;
+                let next = TestCache::open(SMALL, &SimDir::new(2)).await;
                 self.cache = next;
                 self.restart(cache).await;
                 // The queue was written.
@@ -123,7 +124,8 @@ impl Model {
                 // Keeps file names but tears files. Without this, the power failure would remove everything.
                 self.dir.sync().unwrap();
                 self.dir.power_cut();
-                let (cache, next) = (self.cache, TestCache::open(SMALL, &SimDir::new(2)).await);
+                let cache = self.cache;
+                let next = TestCache::open(SMALL, &SimDir::new(2)).await;
                 self.cache = next;
                 self.restart(cache).await;
                 self.certain.clear();

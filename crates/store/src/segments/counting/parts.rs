@@ -73,7 +73,8 @@ impl Part {
         }
         let later_gaps = gaps.split_off(self.room().min(gaps.len()));
         for gap in gaps {
-            let (start, end) = (Timestamp::from_nanos(gap.start), Timestamp::from_nanos(gap.end));
+            let start = Timestamp::from_nanos(gap.start);
+            let end = Timestamp::from_nanos(gap.end);
             self.batch.gaps.push(HistogramGap { stream: place, start, end, rows: gap.rows });
         }
         self.batch.streams.push(text.to_string());

@@ -42,7 +42,8 @@ impl Iterator for ResolvedCounts {
         let text = std::mem::take(self.streams.get_mut(self.next)?);
         self.next += 1;
         // A stream has few of all items.
-        let (counts, gaps) = (&self.counts[self.next_count..], &self.gaps[self.next_gap..]);
+        let counts = &self.counts[self.next_count..];
+        let gaps = &self.gaps[self.next_gap..];
         let counts = &counts[..counts.iter().take_while(|count| count.stream == stream).count()];
         let gaps = &gaps[..gaps.iter().take_while(|gap| gap.stream == stream).count()];
         self.next_count += counts.len();
@@ -131,8 +132,10 @@ fn add_to(cell: &mut HistogramCell, count: &Count) {
     let HistogramCell { rows, digest, first, last, .. } = *cell;
     let mut tally = RowTally { rows, digest, first, last };
     unite(&mut tally, &count.tally);
-    (cell.rows, cell.digest) = (tally.rows, tally.digest);
-    (cell.first, cell.last) = (tally.first, tally.last);
+    cell.rows = tally.rows;
+    cell.digest = tally.digest;
+    cell.first = tally.first;
+    cell.last = tally.last;
     cell.bytes = cell.bytes.saturating_add(count.line_bytes);
     for count in &count.levels {
         match cell.levels.iter_mut().find(|known| known.level == count.level) {

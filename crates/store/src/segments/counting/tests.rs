@@ -37,7 +37,8 @@ fn segment(id: u128, rows: &BTreeSet<TestRow>) -> (Segment, SegmentEntry) {
             builder.push(stream, &Row { timestamp, line: line.as_bytes(), metadata, level }, None).unwrap();
         }
     }
-    let (id, uploader) = (SegmentId::from_u128(id), NodeId::from_u128(id));
+    let uploader = NodeId::from_u128(id);
+    let id = SegmentId::from_u128(id);
     let provenance = Provenance::fresh(id, uploader);
     let bytes: Bytes = builder.finish(provenance, Effort::Fresh).unwrap().bytes.into();
     let segment = Segment::open(&bytes, bytes.len() as u64).unwrap();
@@ -148,7 +149,8 @@ fn streams_of_few_rows_are_counted() {
         (cells.collect::<Vec<_>>(), gaps.collect::<Vec<_>>())
     };
     let none = CountedLabels::default;
-    let (one, other) = (rows(0, &[1, 2, 9]), rows(0, &[12, 15]));
+    let one = rows(0, &[1, 2, 9]);
+    let other = rows(0, &[12, 15]);
     assert_eq!(count(&[one.clone(), other.clone()], 10, none()), (vec![(5, 20, None)], vec![]));
     assert_eq!(count(&[one.clone(), rows(2, &[3])], 10, none()).0, [(3, 12, None), (1, 4, None)]);
     // A border lies between the first and the last row.

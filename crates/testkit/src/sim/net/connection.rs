@@ -121,7 +121,8 @@ impl Connection {
     }
 
     async fn wait_for_silence(&self, limit: Duration) {
-        let (net, mut silent_for) = (&self.net, Duration::ZERO);
+        let net = &self.net;
+        let mut silent_for = Duration::ZERO;
         while silent_for < limit {
             net.env.sleep(TICK).await;
             let is_frozen = net.pause(&net.from).is_on() || net.pause(&self.to).is_on();

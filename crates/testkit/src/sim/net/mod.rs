@@ -146,7 +146,9 @@ mod tests {
     #[test]
     fn partitions_separate_pairs_of_nodes() {
         run(1, async |world: World| {
-            let (a, b, c) = (address("a:1"), address("b:1"), address("c:1"));
+            let a = address("a:1");
+            let b = address("b:1");
+            let c = address("c:1");
             let net = world.net.seen_from(a.clone());
             net.cut(&b, &a);
             assert_eq!(ask(&net, &b).await, (ErrorKind::Timeout, 3));

@@ -52,7 +52,8 @@ fn without_synced_end(files: &Files) -> Files {
 /// File index and byte range of each record.
 fn frames(files: &Files, records: &Records) -> Vec<(usize, std::ops::Range<usize>)> {
     let mut frames = Vec::new();
-    let (mut file, mut at) = (0, HEADER);
+    let mut file = 0;
+    let mut at = HEADER;
     for (_, record) in records {
         if at == files[file].1.len() {
             file += 1;
@@ -187,7 +188,8 @@ fn damage_is_counted_once_however_often_the_log_is_read() {
     whole[0].1[HEADER + 5] ^= 1;
     let length = whole[LAST_LOG_FILE].1.len();
     whole[LAST_LOG_FILE].1.truncate(length / 2);
-    let (env, registry) = (Env::system(), Registry::default());
+    let env = Env::system();
+    let registry = Registry::default();
     let metrics = LogMetrics::new(&registry, &env);
     let mut recovery =
         Recovery::open(Arc::new(directory(&whole)), LogSettings::default(), &env, &metrics).unwrap();

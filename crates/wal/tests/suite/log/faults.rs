@@ -36,8 +36,8 @@ fn anything() -> LogSettings {
 #[test]
 fn a_failed_sync_ends_the_file_and_rejects_the_batch() {
     run(1, async |world| {
-        let (mut log, mut expected) =
-            (start(world.wal_dir.clone(), anything(), &world.env), ExpectedRecords::default());
+        let mut log = start(world.wal_dir.clone(), anything(), &world.env);
+        let mut expected = ExpectedRecords::default();
         expected.append(&mut log, b"a").await;
         world.wal_dir.fail_syncs(1);
         for record in [b"b", b"c"] {
@@ -64,8 +64,8 @@ fn a_failed_sync_ends_the_file_and_rejects_the_batch() {
 #[test]
 fn rejected_records_are_excluded_before_the_next_write() {
     run(1, async |world| {
-        let (mut log, mut expected) =
-            (start(world.wal_dir.clone(), anything(), &world.env), ExpectedRecords::default());
+        let mut log = start(world.wal_dir.clone(), anything(), &world.env);
+        let mut expected = ExpectedRecords::default();
         expected.append(&mut log, b"a").await;
         // Fails the sync of the record, and that of the next file, whose header would record the valid end.
         world.wal_dir.fail_syncs(2);
@@ -81,8 +81,8 @@ fn every_step_may_fail_any_number_of_times() {
     for failures in 0..12 {
         run(1, async |world| {
             let settings = LogSettings { file_bytes: 150, ..anything() };
-            let (mut log, mut expected) =
-                (start(world.wal_dir.clone(), settings, &world.env), ExpectedRecords::default());
+            let mut log = start(world.wal_dir.clone(), settings, &world.env);
+            let mut expected = ExpectedRecords::default();
             let mut refused = 0;
             world.wal_dir.fail_syncs(failures);
             for record in 0..40_u8 {
@@ -103,8 +103,8 @@ fn a_full_disk_loses_nothing_and_recovers() {
     for room in 0..150 {
         run(1, async |world| {
             let dir = world.wal_dir.clone();
-            let (mut log, mut expected) =
-                (start(dir.clone(), anything(), &world.env), ExpectedRecords::default());
+            let mut log = start(dir.clone(), anything(), &world.env);
+            let mut expected = ExpectedRecords::default();
             expected.append(&mut log, b"a").await;
             let used: u64 = files(&dir).iter().map(|(_, bytes)| bytes.len() as u64).sum();
             dir.set_capacity(used + room);
@@ -135,8 +135,8 @@ impl ExpectedRecords {
 fn a_read_only_disk() {
     run(1, async |world| {
         let dir = world.wal_dir.clone();
-        let (mut log, mut expected) =
-            (start(dir.clone(), anything(), &world.env), ExpectedRecords::default());
+        let mut log = start(dir.clone(), anything(), &world.env);
+        let mut expected = ExpectedRecords::default();
         expected.append(&mut log, b"a").await;
         dir.set_read_only(true);
         for step in [Step::Write, Step::Begin] {
@@ -306,8 +306,8 @@ fn unsynced(sync: SyncMode) -> LogSettings {
 fn reserved_records_are_synced_in_all_modes() {
     for (seed, sync) in (0..20).flat_map(|seed| UNSYNCED.map(|sync| (seed, sync))) {
         run(seed, async |world| {
-            let (mut log, mut expected) =
-                (start(world.wal_dir.clone(), unsynced(sync), &world.env), ExpectedRecords::default());
+            let mut log = start(world.wal_dir.clone(), unsynced(sync), &world.env);
+            let mut expected = ExpectedRecords::default();
             expected.append(&mut log, b"a push").await;
             expected.0.push((log.append_reserved(b"flush").await.unwrap().0, b"flush".to_vec()));
             log.append(b"may be lost").await.unwrap();
@@ -325,8 +325,8 @@ fn a_closed_file_is_synced_in_all_modes() {
     for (seed, sync) in (0..20).flat_map(|seed| UNSYNCED.map(|sync| (seed, sync))) {
         run(seed, async |world| {
             let dir = world.wal_dir.clone();
-            let (mut log, mut expected) =
-                (start(dir.clone(), unsynced(sync), &world.env), ExpectedRecords::default());
+            let mut log = start(dir.clone(), unsynced(sync), &world.env);
+            let mut expected = ExpectedRecords::default();
             for _ in 0..3 {
                 expected.append(&mut log, &[1; 700]).await;
             }

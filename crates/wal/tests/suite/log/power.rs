@@ -269,7 +269,8 @@ fn lives(seed: u64, sync: SyncMode) -> (u64, u64, Vec<u64>) {
             full_threshold: 0.0,
             ..LogSettings::default()
         };
-        let (mut model, mut lengths) = (Model::default(), Vec::new());
+        let mut model = Model::default();
+        let mut lengths = Vec::new();
         for _ in 0..2 + random.below(4) {
             let fuse = FusedDir::new(&world.wal_dir, 1 + random.below(120));
             let mut life = Life { model: &mut model, lengths: &mut lengths, random: &random, world: &world };

@@ -23,7 +23,8 @@ proptest! {
         let settings = LogSettings { file_bytes, ..LogSettings::default() };
         let mut expected = Records::new();
         for records in starts {
-            let (same, settings) = (dir.clone(), settings.clone());
+            let same = dir.clone();
+            let settings = settings.clone();
             let (written, _) = run(1, async move |world| {
                 let mut log = start(same, settings, &world.env);
                 let mut written = Records::new();

@@ -300,7 +300,8 @@ impl Tail {
             match file.read_next(around.format, is_complete, buffer)? {
                 Outcome::Nothing => {}
                 Outcome::Replaced => {
-                    (file.content, self.needs_search) = (None, true);
+                    file.content = None;
+                    self.needs_search = true;
                     return Ok(false);
                 }
                 Outcome::Block(block, bytes) => {
@@ -368,7 +369,9 @@ impl Tail {
     /// Closes and releases all files. The next poll searches them again.
     pub(crate) fn close(&mut self) {
         for file in &mut self.files {
-            (file.content, file.claim, file.stat) = (None, None, Stat::default());
+            file.content = None;
+            file.claim = None;
+            file.stat = Stat::default();
         }
         self.needs_search = true;
     }

@@ -27,7 +27,8 @@ impl Tail {
     }
 
     pub(super) fn search(&mut self, around: &Surroundings<'_>, adopts: bool) -> io::Result<()> {
-        let (matched, finished) = (self.matched.clone(), self.finished.clone());
+        let matched = self.matched.clone();
+        let finished = self.finished.clone();
         let oversized = self.siblings.oversized.clone();
         let matched_names = matched.iter().filter_map(|(path, _)| path.file_name()).collect();
         for _ in 0..SEARCH_ATTEMPTS {
@@ -171,7 +172,8 @@ impl Tail {
         let mut live = view.live.filter(|live| !around.claims.contains(live.stat.identity));
         self.waiting = live.take_if(|live| !self.admission.allows(live.stat.identity)).map(|live| live.stat);
         if let Some(mut live) = live {
-            let (inode, returned) = (live.stat.identity.inode, live.known);
+            let inode = live.stat.identity.inode;
+            let returned = live.known;
             let (offset, lines) = match self.import.take().filter(|import| import.inode == inode) {
                 Some(import) => imported_start(&import, &mut live, around.format)?,
                 None => (returned.map_or(0, |known| known.offset), 0),
@@ -181,7 +183,8 @@ impl Tail {
                 self.forget(known);
             }
             if let Some(live) = self.files.last_mut() {
-                (live.is_live, live.state.lines) = (true, lines);
+                live.is_live = true;
+                live.state.lines = lines;
             }
         }
         self.files.sort_by_key(|file| file.is_live);
@@ -213,12 +216,14 @@ fn saved_rest(file: &TrackedFile, found: Option<u64>) -> Option<Candidate> {
 /// Continues a file in the candidate, which has its content or the start of it.
 fn attach(file: &mut TrackedFile, mut candidate: Candidate, around: &Surroundings<'_>) -> io::Result<()> {
     let size = candidate.content.size(candidate.stat)?;
-    let (offset, identity) = (file.state.mark.offset, candidate.stat.identity);
+    let offset = file.state.mark.offset;
+    let identity = candidate.stat.identity;
     if size < offset {
         file.state.mark = candidate.mark_at(size)?;
     }
     mark::set_head(&mut file.state.mark, &candidate.head);
-    (file.state.mark.inode, file.state.mark.modified) = (identity.inode, candidate.stat.modified);
+    file.state.mark.inode = identity.inode;
+    file.state.mark.modified = candidate.stat.modified;
     file.state.is_deleted = candidate.stat.is_deleted;
     file.state.created = candidate.stat.created;
     // The first bytes of an empty file may have arrived after its head was read.
@@ -229,7 +234,8 @@ fn attach(file: &mut TrackedFile, mut candidate: Candidate, around: &Surrounding
         file.claim = Some(around.claims.claim(identity));
     }
     if file.stat != candidate.stat {
-        (file.changed, file.awaits_newline) = (around.now, false);
+        file.changed = around.now;
+        file.awaits_newline = false;
     }
     file.stat =
         Stat { size: if candidate.head.is_empty() { 0 } else { candidate.stat.size }, ..candidate.stat };
@@ -264,7 +270,8 @@ fn imported_start(import: &Mark, file: &mut Candidate, format: &Format) -> io::R
     if import.modified != file.stat.modified {
         return Ok((0, 0));
     }
-    let (mut offset, mut lines) = (0, 0);
+    let mut offset = 0;
+    let mut lines = 0;
     while lines < import.offset {
         let bytes = file.content.bytes_at(offset, format.max_line_bytes)?;
         let ends: Vec<usize> =

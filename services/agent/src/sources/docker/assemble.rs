@@ -125,7 +125,8 @@ impl Assembler {
 /// Reads arbitrary bytes as the logs of a container, with and without a terminal.
 pub fn fuzz_docker_logs(data: &[u8]) {
     for has_terminal in [false, true] {
-        let (mut splitter, mut pieces) = (Splitter::new(has_terminal), Vec::new());
+        let mut splitter = Splitter::new(has_terminal);
+        let mut pieces = Vec::new();
         drop(data.chunks(50).try_for_each(|chunk| splitter.push(chunk, &mut pieces)));
         let mut assembler = Assembler::new(Cursor::default());
         for piece in pieces.into_iter().chain(splitter.finish()) {

@@ -68,7 +68,8 @@ impl Lister {
 
     async fn run(mut self) -> Result<(), Stopped> {
         let target = self.job.target(TargetKind::Discovery, self.api.host());
-        let (first_start, mut kept) = (self.first_start().await?, Instant::now());
+        let first_start = self.first_start().await?;
+        let mut kept = Instant::now();
         loop {
             let mut pause = self.settings.refresh_interval.to_std();
             // If one of these is not in a later list, it is gone.

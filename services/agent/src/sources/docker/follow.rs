@@ -92,7 +92,8 @@ impl Follower {
         let saved = self.feed.cursor().await?;
         let mut assembler = Assembler::new(Cursor::parse(saved.as_deref().unwrap_or_default()));
         self.target.update(|state| state.details.extend(saved.clone().map(|cursor| ("position", cursor))));
-        let (mut started_at, mut pause) = (None, MIN_PAUSE);
+        let mut started_at = None;
+        let mut pause = MIN_PAUSE;
         let mut log = log.filter(|_| saved.is_none());
         // Whether the last response has reached its end.
         let mut is_read = !self.is_expected;
@@ -179,7 +180,9 @@ impl Follower {
         assembler: &mut Assembler,
         lines: &mut Vec<Line>,
     ) -> Result<(), ReadError> {
-        let (mut pieces, mut bytes, mut deadline) = (Vec::new(), 0, None);
+        let mut pieces = Vec::new();
+        let mut bytes = 0;
+        let mut deadline = None;
         let mut splitter = Splitter::new(has_terminal);
         let mut first = Some(first).filter(|first| !first.is_empty());
         loop {
@@ -196,7 +199,8 @@ impl Follower {
                 Some(None) => break,
                 None => {
                     self.store(std::mem::take(lines), assembler).await?;
-                    (bytes, deadline) = (0, None);
+                    bytes = 0;
+                    deadline = None;
                     continue;
                 }
             };

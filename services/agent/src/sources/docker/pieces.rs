@@ -74,7 +74,8 @@ impl Splitter {
                 }
             }
             let (bytes, rest) = chunk.split_at(chunk.len().min(self.missing));
-            (chunk, self.missing) = (rest, self.missing - bytes.len());
+            chunk = rest;
+            self.missing = self.missing - bytes.len();
             let line = bytes.strip_suffix(b"\n").filter(|_| self.missing == 0);
             self.keep(line.unwrap_or(bytes));
             if self.missing == 0 {
@@ -118,7 +119,8 @@ impl Splitter {
         let Some((time, prefix)) = split_time(&piece) else {
             return Piece { stream, time: None, text: piece, ends_line };
         };
-        let (mut text, mut rest) = (Vec::new(), &piece[prefix.len()..]);
+        let mut text = Vec::new();
+        let mut rest = &piece[prefix.len()..];
         // Docker repeats the time of a long line in front of each of its parts.
         while self.has_terminal
             && is_unique(prefix)

@@ -41,7 +41,8 @@ fn response(log: &[Logged], since: i64, has_terminal: bool) -> Vec<Vec<u8>> {
 
 /// Reads chunks from a cursor on, and moves it.
 fn read(chunks: &[Vec<u8>], has_terminal: bool, cursor: &mut String) -> Vec<String> {
-    let (mut splitter, mut pieces) = (Splitter::new(has_terminal), Vec::new());
+    let mut splitter = Splitter::new(has_terminal);
+    let mut pieces = Vec::new();
     chunks.iter().for_each(|chunk| splitter.push(chunk, &mut pieces).unwrap());
     let mut assembler = Assembler::new(Cursor::parse(cursor));
     let lines: Vec<_> = pieces.into_iter().filter_map(|piece| assembler.push(piece)).collect();
@@ -71,7 +72,8 @@ fn any_two_interruptions_lose_and_repeat_nothing() {
     ] {
         for first in 0..=log.len() {
             for second in first..=log.len() {
-                let (mut cursor, mut all) = (String::new(), Vec::new());
+                let mut cursor = String::new();
+                let mut all = Vec::new();
                 for end in [first, second, log.len(), log.len()] {
                     let chunks = response(&log[..end], Cursor::parse(&cursor).since, has_terminal);
                     all.extend(read(&chunks, has_terminal, &mut cursor));
@@ -85,7 +87,8 @@ fn any_two_interruptions_lose_and_repeat_nothing() {
 #[test]
 fn long_lines_of_docker_are_joined_and_cut_however_they_arrive() {
     let part = format!("2026-03-04T05:06:07.000000089Z {}", "x".repeat(16 << 10));
-    let (end, last) = ("2026-03-04T05:06:07.000000089Z !\n", "2026-03-04T05:06:08.000000001Z last\n");
+    let end = "2026-03-04T05:06:07.000000089Z !\n";
+    let last = "2026-03-04T05:06:08.000000001Z last\n";
     let pieces = [vec![&*part; 2], vec![end], vec![&*part; 40], vec![end, last]].concat();
     for has_terminal in [false, true] {
         let encode = |piece: &&str| if has_terminal { piece.as_bytes().to_vec() } else { frame(1, piece) };
@@ -182,7 +185,8 @@ async fn logs(
         return std::future::pending().await;
     }
     let container = daemon.borrow().containers.get(&id).cloned().ok_or(StatusCode::NOT_FOUND)?;
-    let (since, follows) = (query["since"], query["follow"] == 1);
+    let since = query["since"];
+    let follows = query["follow"] == 1;
     daemon.send_if_modified(|host| {
         host.followers += 1;
         false
@@ -242,7 +246,8 @@ fn change(daemon: &Daemon, name: &str, is_running: bool, log: &[Logged]) {
 
 #[tokio::test]
 async fn containers_are_read_once_through_their_restarts_and_those_of_the_agent() {
-    let (folder, mut harness) = (tempfile::tempdir().unwrap(), Harness::new(RULES));
+    let folder = tempfile::tempdir().unwrap();
+    let mut harness = Harness::new(RULES);
     let socket = folder.path().join("docker.sock");
     let daemon = serve(tokio::net::UnixListener::bind(&socket).unwrap());
     // Both find the same containers, and only events are fast enough for this test.
@@ -275,8 +280,8 @@ async fn containers_are_read_once_through_their_restarts_and_those_of_the_agent(
 
 #[tokio::test]
 async fn a_remote_daemon_gets_filters_and_credentials_and_a_cursor_of_promtail_counts() {
-    let (harness, listener) =
-        (Harness::new(RULES), tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap());
+    let harness = Harness::new(RULES);
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let yaml = format!(
         "docker_sd_configs: [{{host: 'tcp://{}', filters: [{{name: label, values: [a=b]}}],
             basic_auth: {{username: u, password: p}}}}]",

@@ -109,7 +109,8 @@ impl<S: Storage> JournalFile<S> {
     }
 
     pub(super) fn index(&self) -> EntryIndex {
-        let (mut arrays, mut offset) = (Vec::new(), self.first_array);
+        let mut arrays = Vec::new();
+        let mut offset = self.first_array;
         while arrays.len() < MAX_ARRAYS
             && let Ok((head, size)) = self.object::<24>(offset, ARRAY_OBJECT)
         {
@@ -146,7 +147,8 @@ impl<S: Storage> JournalFile<S> {
         if self.storage.fill(&mut items, entry.offset + 64).is_err() {
             return Fields { pairs: Vec::new(), is_damaged: true };
         }
-        let (mut fields, mut bytes) = (Fields::default(), 0);
+        let mut fields = Fields::default();
+        let mut bytes = 0;
         for item in items.chunks_exact(item_bytes) {
             match self.field(number(&item[..self.offset_bytes()])) {
                 Ok((name, value)) if bytes < MAX_ENTRY_BYTES || name == "MESSAGE" => {
@@ -165,7 +167,8 @@ impl<S: Storage> JournalFile<S> {
 
     fn field(&self, offset: u64) -> io::Result<(String, Vec<u8>)> {
         let (head, size) = self.object::<64>(offset, DATA_OBJECT)?;
-        let (start, compression) = (if self.is_compact { 72 } else { 64 }, head[1]);
+        let start = if self.is_compact { 72 } else { 64 };
+        let compression = head[1];
         let limit = if compression == 0 { MAX_FIELD_BYTES as u64 } else { 1 << MAX_EXPANDED_LOG };
         let mut payload = vec![0; size.saturating_sub(start).min(limit) as usize];
         self.storage.fill(&mut payload, offset + start)?;
@@ -207,7 +210,8 @@ fn expand_lz4(payload: &[u8]) -> io::Result<Vec<u8>> {
 }
 
 fn expand_zstd(payload: &[u8]) -> io::Result<Vec<u8>> {
-    let (mut decoder, mut expanded) = (zstd::stream::read::Decoder::with_buffer(payload)?, Vec::new());
+    let mut decoder = zstd::stream::read::Decoder::with_buffer(payload)?;
+    let mut expanded = Vec::new();
     decoder.window_log_max(MAX_EXPANDED_LOG)?;
     decoder.take(MAX_FIELD_BYTES as u64).read_to_end(&mut expanded)?;
     Ok(expanded)

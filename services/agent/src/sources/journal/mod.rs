@@ -106,7 +106,8 @@ pub(super) fn start(settings: &JournalSettings, job: &Job) {
 async fn follow(mut follower: Follower) -> Result<(), Stopped> {
     let job = follower.job.clone();
     let names: Vec<_> = follower.folders.iter().map(|folder| folder.to_string_lossy()).collect();
-    let (target, feed) = (job.target(TargetKind::Journal, &names.join(", ")), job.feed(&job.name));
+    let target = job.target(TargetKind::Journal, &names.join(", "));
+    let feed = job.feed(&job.name);
     target.update(|state| state.discovered = follower.settings.labels.clone());
     follower.cursor = Cursor::parse(&feed.cursor().await?.unwrap_or_default());
     loop {

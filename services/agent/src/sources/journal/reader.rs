@@ -30,7 +30,8 @@ pub(super) struct Cursor {
 impl Cursor {
     /// Skips invalid parts.
     pub(super) fn parse(text: &str) -> Self {
-        let (mut cursor, mut sequence) = (Self::default(), None);
+        let mut cursor = Self::default();
+        let mut sequence = None;
         for (key, value) in text.split(';').filter_map(|part| part.split_once('=')) {
             match (key, sequence, u64::from_str_radix(value, 16)) {
                 ("s", _, _) => sequence = SequenceId::from_str_radix(value, 16).ok(),
@@ -90,7 +91,8 @@ pub(super) fn read_with(
     };
     // The files of a sequence are opened one after the other while they grow. Only the entries up to a number that
     // was seen beforehand are sure to be there without gaps.
-    let (mut limits, mut sequences) = (BTreeMap::new(), Vec::new());
+    let mut limits = BTreeMap::new();
+    let mut sequences = Vec::new();
     for file in paths.iter().filter_map(|path| read_header(open(path), path, &mut problems)) {
         sequences.push(file.sequence);
         if is_unread(cursor, &file) {
@@ -165,7 +167,9 @@ impl FileReader {
 
     /// Within a file, both numbers and times grow: journald starts a new one when the clock steps back.
     fn seek(&mut self, cursor: &Cursor, oldest_micros: u64) {
-        let (mut low, mut high, sequence) = (0, self.file.entries, self.file.sequence);
+        let mut low = 0;
+        let mut high = self.file.entries;
+        let sequence = self.file.sequence;
         while low < high {
             let middle = low + (high - low) / 2;
             self.move_to(middle);
@@ -189,7 +193,8 @@ impl FileReader {
             if let Ok(head) = self.file.head(&self.index, position)
                 && head.number <= self.file.last_number
             {
-                (self.position, self.head) = (position, Some(head));
+                self.position = position;
+                self.head = Some(head);
                 return;
             }
         }

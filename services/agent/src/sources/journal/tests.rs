@@ -24,7 +24,8 @@ fn build(sequence: u8, is_compact: bool, entries: &[Written<'_>]) -> Vec<u8> {
     let item = |offset: usize, bytes: usize| (offset as u128).to_le_bytes()[..bytes].to_vec();
     let mut file = b"LPKSHHRH".to_vec();
     file.resize(256, 0);
-    (file[12], file[87]) = (if is_compact { 16 } else { 0 }, sequence);
+    file[12] = if is_compact { 16 } else { 0 };
+    file[87] = sequence;
     let mut link = 176;
     for pair in entries.chunks(2) {
         let mut array = Vec::new();
@@ -73,7 +74,8 @@ fn messages(folder: &Path, cursor: &mut String, oldest_micros: u64) -> Vec<Strin
 
 #[test]
 fn each_entry_is_read_once_through_rotations_and_steps_of_the_clock() {
-    let (folder, cursor) = (tempfile::tempdir().unwrap(), &mut String::new());
+    let folder = tempfile::tempdir().unwrap();
+    let cursor = &mut String::new();
     let folder = folder.path();
     let system = [(1, 10, "M=old"), (2, 50, "M=a"), (4, 50, "M=c"), (5, 60, "M=d")];
     write(folder, "system.journal", 1, &system[..3]);
@@ -104,7 +106,8 @@ fn a_cursor_of_promtail_covers_all_sequences() {
 
 #[test]
 fn compressed_fields_are_cut_and_damage_stops_nothing() {
-    let (folder, long) = (tempfile::tempdir().unwrap(), format!("M={}", "x".repeat(1 << 20)));
+    let folder = tempfile::tempdir().unwrap();
+    let long = format!("M={}", "x".repeat(1 << 20));
     write(folder.path(), "lz4.journal", 2, &[(1, 1, &long)]);
     let mut bytes = build(1, true, &[(1, 2, "M=lost"), (2, 3, &long), (3, 4, "M=last")]);
     // The type of the first entry, which follows its only field.
@@ -127,7 +130,8 @@ fn an_entry_with_a_damaged_number_does_not_hide_the_rest_of_its_file() {
 
 #[test]
 fn the_cursor_waits_for_a_file_while_descriptors_are_short() {
-    let (folder, mut cursor) = (tempfile::tempdir().unwrap(), Cursor::default());
+    let folder = tempfile::tempdir().unwrap();
+    let mut cursor = Cursor::default();
     write(folder.path(), "system.journal", 1, &[(2, 2, "M=b")]);
     write(folder.path(), "user.journal", 1, &[(1, 1, "M=a")]);
     let open = |path: &Path| {
@@ -145,7 +149,8 @@ fn the_cursor_waits_for_a_file_while_descriptors_are_short() {
 #[tokio::test]
 async fn fields_become_labels_and_a_restart_resumes() {
     let mut harness = Harness::new("[{action: labelmap, regex: '__journal_(priority_keyword)'}]");
-    let (folder, now) = (tempfile::tempdir().unwrap(), harness.job.env.clock.now().nanos() as u64 / 1000);
+    let folder = tempfile::tempdir().unwrap();
+    let now = harness.job.env.clock.now().nanos() as u64 / 1000;
     let entries = [
         (1, now - 8 * 3_600_000_000, "U=a|PRIORITY=3|MESSAGE=too old"),
         (2, now, "U=c|PRIORITY=3|MESSAGE=no match"),

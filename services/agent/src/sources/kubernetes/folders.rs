@@ -21,11 +21,12 @@ pub(super) struct Folders {
 
 impl Folders {
     pub(super) async fn run(self, job: Job) -> Result<(), Stopped> {
-        let (target, mut discovery) =
-            (job.target(TargetKind::Discovery, &self.name), job.discovery(&self.name));
+        let target = job.target(TargetKind::Discovery, &self.name);
+        let mut discovery = job.discovery(&self.name);
         let mut published = None;
         loop {
-            let (directory, node) = (self.log_directory.clone(), job.hostname.clone());
+            let directory = self.log_directory.clone();
+            let node = job.hostname.clone();
             match job.env.compute(move || scan(&directory, &node)).await.or(Err(Stopped))? {
                 Ok(mut targets) => {
                     targets.retain(|labels| self.wants(labels));

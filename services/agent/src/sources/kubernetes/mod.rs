@@ -44,7 +44,9 @@ pub(super) async fn start(settings: &KubernetesSettings, index: usize, job: &Job
             Some(namespace) => (format!("{name}/{namespace}"), Api::namespaced(client.clone(), namespace)),
             None => (name.clone(), Api::all(client.clone())),
         };
-        let (config, log_directory, held) = (config.clone(), log_directory.clone(), files_of(namespace));
+        let config = config.clone();
+        let log_directory = log_directory.clone();
+        let held = files_of(namespace);
         let sees_whole_node = namespace.is_none() && !has_selectors;
         let watch = Watch { name, api, config, log_directory, held, has_selectors, sees_whole_node };
         job.spawn("pod watch", watch.run(job.clone()));
@@ -55,7 +57,8 @@ pub(super) async fn start(settings: &KubernetesSettings, index: usize, job: &Job
 /// Selects the pods of this node. Also returns whether the settings leave out some of them.
 fn select(settings: &KubernetesSettings, node: &str) -> (watcher::Config, bool) {
     let own_node = format!("spec.nodeName={node}");
-    let (mut fields, mut labels) = (vec![own_node.as_str()], Vec::new());
+    let mut fields = vec![own_node.as_str()];
+    let mut labels = Vec::new();
     for selector in &settings.selectors {
         fields.extend(Some(selector.field.as_str()).filter(|field| !field.is_empty() && *field != own_node));
         labels.extend(Some(selector.label.as_str()).filter(|label| !label.is_empty()));

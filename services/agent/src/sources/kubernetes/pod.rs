@@ -220,7 +220,9 @@ impl Pod {
 
     /// `is_wanted` selects among those for labels and annotations.
     fn labels(&self, is_wanted: impl Fn(&str) -> bool) -> LabelMap {
-        let (meta, status, mut labels) = (&self.metadata, &self.status, LabelMap::new());
+        let meta = &self.metadata;
+        let status = &self.status;
+        let mut labels = LabelMap::new();
         set(&mut labels, "__address__", &status.pod_ip);
         set(&mut labels, "__host__", &self.spec.node_name);
         set(&mut labels, "__meta_kubernetes_namespace", meta.namespace.as_deref().unwrap_or_default());

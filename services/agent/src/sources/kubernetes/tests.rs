@@ -68,7 +68,8 @@ impl Cluster {
 }
 
 async fn watch(cluster: Cluster, keys: &str) -> (Harness, Sender<Cluster>) {
-    let (harness, cluster) = (Harness::new(RULES), Sender::new(cluster));
+    let harness = Harness::new(RULES);
+    let cluster = Sender::new(cluster);
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     let router = axum::Router::new().fallback(get(pods)).with_state(cluster.clone());

@@ -54,10 +54,12 @@ struct Pods {
 
 impl Watch {
     pub(super) async fn run(self, job: Job) -> Result<(), Stopped> {
-        let (target, mut discovery) =
-            (job.target(TargetKind::Discovery, &self.name), job.discovery(&self.name));
+        let target = job.target(TargetKind::Discovery, &self.name);
+        let mut discovery = job.discovery(&self.name);
         let mut events = watch_in_chunks(self.api.clone(), self.config.clone(), EVENTS_AT_ONCE);
-        let (mut pods, mut published, mut is_current) = (Pods::default(), None, false);
+        let mut pods = Pods::default();
+        let mut published = None;
+        let mut is_current = false;
         loop {
             let held = Vec::from_iter((!self.has_selectors || !is_current).then(|| self.held.clone()));
             let discovered = Discovered { targets: pods.targets(), held };

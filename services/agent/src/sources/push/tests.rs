@@ -34,8 +34,8 @@ async fn post(harness: &Harness, path: &str, headers: &[(&str, &str)], body: imp
     for (name, value) in headers {
         request = request.header(*name, *value);
     }
-    let (client, request) =
-        (HttpClient::new(&HttpOptions::default()), request.body(body.into().into()).unwrap());
+    let client = HttpClient::new(&HttpOptions::default());
+    let request = request.body(body.into().into()).unwrap();
     client.send(request, Duration::from_secs(60), 1 << 20).await.unwrap().status().as_u16()
 }
 
@@ -114,8 +114,10 @@ async fn hostile_bodies_are_refused_whole() {
 
 #[tokio::test]
 async fn bodies_share_one_budget() {
-    let (bodies, body) = (Bodies::default(), || Body::from(vec![0; MAX_BODY_BYTES]));
-    let (first, _second) = (bodies.read(body()).await.unwrap(), bodies.read(body()).await.unwrap());
+    let bodies = Bodies::default();
+    let body = || Body::from(vec![0; MAX_BODY_BYTES]);
+    let first = bodies.read(body()).await.unwrap();
+    let _second = bodies.read(body()).await.unwrap();
     assert_eq!(bodies.read(Body::from("a")).await.unwrap_err(), Refusal::Busy);
     drop(first);
     assert!(bodies.read(body()).await.is_ok());

@@ -108,7 +108,8 @@ mod tests {
     fn split(input: &str, piece_bytes: usize) -> Vec<String> {
         let show =
             |frame: Frame| String::from_utf8(frame.bytes).unwrap() + if frame.is_cut { "…" } else { "" };
-        let (mut framer, mut messages) = (Framer::new(8), Vec::new());
+        let mut framer = Framer::new(8);
+        let mut messages = Vec::new();
         for mut piece in input.as_bytes().chunks(piece_bytes) {
             while let Some(frame) = framer.next(&mut piece).transpose() {
                 let Ok(frame) = frame else { return [messages, vec!["error".to_owned()]].concat() };

@@ -156,7 +156,8 @@ pub(super) async fn start(settings: &SyslogSettings, job: &Job) -> Result<(), St
         format!("cannot listen for syslog on {address}: {error}: choose another listen_address")
     })?;
     info!(job = &*job.name, %address, protocol = ?settings.listen_protocol, "receiving syslog");
-    let (target, feed) = (job.target(TargetKind::Syslog, &address.to_string()), job.feed("syslog"));
+    let target = job.target(TargetKind::Syslog, &address.to_string());
+    let feed = job.feed("syslog");
     target.update(|state| state.discovered = settings.labels.clone());
     report(&target, None);
     // This task outlasts the connections, so a shutdown stores what they have queued.
@@ -211,7 +212,8 @@ impl Receiver {
     }
 
     async fn read_datagrams(self: Arc<Self>, socket: UdpSocket) {
-        let (mut buffer, dropped) = (vec![0; MAX_DATAGRAM_BYTES], errors(&self.job, "syslog", "queue_full"));
+        let mut buffer = vec![0; MAX_DATAGRAM_BYTES];
+        let dropped = errors(&self.job, "syslog", "queue_full");
         let max_bytes = self.settings.max_message_length as usize;
         loop {
             let Ok((length, peer)) = socket.recv_from(&mut buffer).await else {
@@ -269,8 +271,8 @@ impl Receiver {
             }
             None => Box::new(stream),
         };
-        let (mut framer, mut buffer) =
-            (Framer::new(self.settings.max_message_length as usize), vec![0; READ_BYTES]);
+        let mut framer = Framer::new(self.settings.max_message_length as usize);
+        let mut buffer = vec![0; READ_BYTES];
         // Only a whole message moves the deadline, so a sender of single bytes cannot keep its place.
         let idle = self.settings.idle_timeout.to_std();
         let mut deadline = Instant::now() + idle;
@@ -302,7 +304,8 @@ impl Receiver {
 
     /// A message with an invalid header becomes a line as it is.
     fn entry(&self, frame: &Frame, peer: IpAddr) -> Option<Entry> {
-        let (settings, now) = (&self.settings, self.job.env.clock.now());
+        let settings = &self.settings;
+        let now = self.job.env.clock.now();
         let whole = String::from_utf8_lossy(without_newline(&frame.bytes));
         let parsed = message::parse(&whole, settings.syslog_format, settings.label_structured_data, now);
         self.invalid.add((parsed.is_none() && !whole.is_empty()).into());

@@ -90,8 +90,8 @@ async fn with_an_authority_only_its_senders_are_heard() {
         receiver(&format!("tls_config: {{cert_file: {cert}, key_file: {key}, ca_file: {cert}}}")).await;
     let connect = async |cert_path: &str, text: &str| {
         let tls = ClientTls { cert_path, key_path: &key, ca_path: &cert, ..ClientTls::default() };
-        let (connector, plain) =
-            (TlsConnector::from(Arc::new(tls.config().unwrap())), send(&address, "").await);
+        let connector = TlsConnector::from(Arc::new(tls.config().unwrap()));
+        let plain = send(&address, "").await;
         let mut stream = connector.connect("localhost".try_into().unwrap(), plain).await.unwrap();
         drop(stream.write_all(text.as_bytes()).await);
         stream

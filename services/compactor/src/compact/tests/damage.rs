@@ -125,8 +125,9 @@ fn verification_keeps_its_rate() {
 fn a_damaged_segment_is_named_and_stops_nothing_else() {
     run(1, async |world: World| {
         let mut one = compactor(&world, false, &Members::default());
-        let (expired, damaged, intact) =
-            (one.fill_day(20, 2).await, one.fill_day(3, 4).await, one.fill_day(2, 3).await);
+        let expired = one.fill_day(20, 2).await;
+        let damaged = one.fill_day(3, 4).await;
+        let intact = one.fill_day(2, 3).await;
         for entry in [&expired[0], &damaged[0]] {
             let place = SegmentPlace::of(&tenant(), entry);
             one.flip(&place.key, place.offset + 20).await;
@@ -135,7 +136,8 @@ fn a_damaged_segment_is_named_and_stops_nothing_else() {
         let merged =
             crate::compact::run::replace(&one.context, &tenant(), damaged[0].partition, &damaged, &hidden)
                 .await;
-        let (text, key) = (merged.unwrap_err().to_string(), SegmentPlace::of(&tenant(), &damaged[0]).key);
+        let text = merged.unwrap_err().to_string();
+        let key = SegmentPlace::of(&tenant(), &damaged[0]).key;
         assert!(text.ends_with(&format!("; run `larchctl repair {key}`")), "{text}");
         one.compact().await;
         for (day, segments) in [(&expired, 0), (&damaged, 2), (&intact, 1)] {
@@ -167,7 +169,8 @@ fn an_object_with_another_segment_is_not_merged() {
 fn a_damaged_catalog_does_not_keep_other_days_from_making_room() {
     run(1, async |world: World| {
         let writer = compactor(&world, true, &Members::default());
-        let (damaged, old) = (writer.fill_day(3, 1).await, writer.fill_day(2, 1).await);
+        let damaged = writer.fill_day(3, 1).await;
+        let old = writer.fill_day(2, 1).await;
         writer.flip(&writer.first_fact(damaged[0].partition).await, 20).await;
         let mut one = compactor(&world, true, &Members::default());
         one.compact =

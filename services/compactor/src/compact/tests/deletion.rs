@@ -18,7 +18,8 @@ struct Deletion {
 impl Deletion {
     async fn start(world: &World) -> Self {
         let one = compactor(world, false, &Members::default());
-        let (start, mut all) = (world.env.clock.now(), BTreeSet::new());
+        let start = world.env.clock.now();
+        let mut all = BTreeSet::new();
         for batch in 0..6 {
             let row = |number: i64| {
                 let time = start.nanos() + (batch * 40 + number) * 1_000_000;
@@ -28,7 +29,8 @@ impl Deletion {
             one.announce(&rows).await.unwrap();
             all.extend(rows);
         }
-        let (id, end) = (world.env.new_delete_request_id(), start.plus(Span::from_millis(200)));
+        let id = world.env.new_delete_request_id();
+        let end = start.plus(Span::from_millis(200));
         let query = r#"{pod="0"} |= "user-42""#.to_owned();
         one.context
             .deletes
@@ -93,7 +95,8 @@ fn the_report_comes_if_an_orphan_becomes_live() {
         let CompactContext { store, catalog, deletes, env, .. } = test.one.context.clone();
         // The sweeper keeps it, because its day has no catalog.
         let start = env.clock.now().minus(Span::from_days(1));
-        let (mut builder, id) = (SegmentBuilder::new(), env.new_segment_id());
+        let mut builder = SegmentBuilder::new();
+        let id = env.new_segment_id();
         let stream = builder.stream(&labels(0).parse().unwrap()).unwrap();
         builder
             .push(stream, &Row { timestamp: start, line: b"kept", metadata: &[], level: None }, None)
@@ -101,7 +104,8 @@ fn the_report_comes_if_an_orphan_becomes_live() {
         let built = builder.finish(Provenance::fresh(id, env.new_node_id()), Effort::Fresh).unwrap();
         let orphan = Key::segment(&tenant(), Partition::Day(start.day()), id);
         store.put(&orphan, built.bytes.into()).await.unwrap();
-        let (query, end) = (r#"{pod="2"}"#.to_owned(), start.plus(Span::from_millis(1)));
+        let query = r#"{pod="2"}"#.to_owned();
+        let end = start.plus(Span::from_millis(1));
         test.id = env.new_delete_request_id();
         deletes.create(&tenant(), test.id, NewDelete { query, start, end, created: start }).await.unwrap();
         assert_eq!(test.report().await, None);
@@ -115,7 +119,8 @@ fn a_broken_segment_blocks_only_the_report() {
     for is_missing in [false, true] {
         run(1, async |world: World| {
             let mut test = Deletion::start(&world).await;
-            let ((key, bytes), store) = (first_object(&test).await, test.one.context.store.clone());
+            let (key, bytes) = first_object(&test).await;
+            let store = test.one.context.store.clone();
             store.delete(&key).await.unwrap();
             if !is_missing {
                 store.put(&key, vec![0; bytes.len()].into()).await.unwrap();
@@ -181,7 +186,8 @@ fn a_lasting_backlog_does_not_hold_up_a_request() {
 fn the_report_waits_for_an_ingester_that_does_not_answer() {
     run(1, async |world: World| {
         let mut test = Deletion::start(&world).await;
-        let (node, context) = (world.env.new_node_id(), &test.one.context);
+        let node = world.env.new_node_id();
+        let context = &test.one.context;
         let registry = NodeRegistry::new(context.store.clone(), world.env.clone());
         let mut born = NodeReport::default();
         born.roster.add(node, RosterState::Registered, &NodeInfo::default());
@@ -197,7 +203,8 @@ fn the_report_waits_for_a_fact_that_was_set_aside() {
     run(1, async |world: World| {
         let mut test = Deletion::start(&world).await;
         let name = FactName { kind: FactKind::Add, id: world.env.new_fact_id() };
-        let (key, store) = (Key::set_aside(&tenant(), today(&test), name), test.one.context.store.clone());
+        let key = Key::set_aside(&tenant(), today(&test), name);
+        let store = test.one.context.store.clone();
         store.put(&key, Bytes::from_static(b"user-42")).await.unwrap();
         assert_eq!(test.report().await, None);
         store.delete(&key).await.unwrap();

@@ -11,7 +11,8 @@ use crate::verify::{Verifier, VerifyOptions};
 
 impl Compactor {
     async fn delete(&self, tenant: &TenantId, query: &str) -> DeleteRequestId {
-        let (id, end) = (self.context.env.new_delete_request_id(), self.context.env.clock.now());
+        let id = self.context.env.new_delete_request_id();
+        let end = self.context.env.clock.now();
         let new =
             NewDelete { query: query.to_owned(), start: end.minus(Span::from_hours(1)), end, created: end };
         self.context.deletes.create(tenant, id, new).await.unwrap();
@@ -94,7 +95,8 @@ fn a_tenant_whose_requests_compile_slowly_uses_the_slow_lane() {
         one.delete(&tenant(), r#"{app="a"} |= "drop""#).await;
         // A compilation that nobody polls never ends, and all others of its tenant wait for it.
         let endless = loop {
-            let (deletes, id) = (deletes.clone(), world.env.new_delete_request_id());
+            let deletes = deletes.clone();
+            let id = world.env.new_delete_request_id();
             let mut compiling =
                 Box::pin(async move { deletes.filters(&tenant(), &[(id, r#"{a="b"}"#)]).await });
             if compiling.as_mut().now_or_never().is_none() {
@@ -120,7 +122,8 @@ fn groups_of_requests_take_turns_and_their_tenant_sits_out() {
             ids.push(one.delete(&tenant(), &format!(r#"{{app="a"}} |= "{text}""#)).await);
             world.env.sleep(Duration::from_secs(1)).await;
         }
-        let (slow, now) = (one.context.slow_tenants.clone(), world.env.clock.monotonic());
+        let slow = one.context.slow_tenants.clone();
+        let now = world.env.clock.monotonic();
         slow.add(&tenant(), now);
         slow.add(&"other".parse().unwrap(), now);
         slow.split(&tenant(), &ids, HOUR, now);

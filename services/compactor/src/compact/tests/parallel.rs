@@ -36,7 +36,8 @@ fn merges_run_in_parallel_within_their_limits() {
 
 async fn check(world: &World, case: &Case) {
     let mut one = compactor(world, true, &Members::default());
-    let (parallelism, memory) = (case.parallelism, MergeMemory::new(ByteSize::mib(case.memory_mib)));
+    let parallelism = case.parallelism;
+    let memory = MergeMemory::new(ByteSize::mib(case.memory_mib));
     one.compact = CompactJob::new(CompactContext { parallelism, memory, ..one.context.clone() });
     let tenants: Vec<TenantId> = (0..case.tenants).map(|id| format!("t{id}").parse().unwrap()).collect();
     for tenant in &tenants {
@@ -44,7 +45,8 @@ async fn check(world: &World, case: &Case) {
             one.announce_large(tenant, 2 + day as i64, case.segments, LARGE).await;
         }
     }
-    let (running, mut peak) = (one.context.metrics.running_merges.clone(), 0);
+    let running = one.context.metrics.running_merges.clone();
+    let mut peak = 0;
     let watch = async {
         loop {
             peak = running.get().max(peak);

@@ -20,8 +20,10 @@ const CASES: [(&[u64], usize, &[usize]); 7] = [
 fn an_open_day_is_merged_as_soon_as_a_merge_is_full() {
     for (sizes, limit, expected) in CASES {
         run(1, async |world: World| {
-            let (one, now) = (compactor(&world, true, &Members::default()), world.env.clock.now());
-            let (catalog, partition) = (&one.context.catalog, Partition::Day(now.day()));
+            let one = compactor(&world, true, &Members::default());
+            let now = world.env.clock.now();
+            let catalog = &one.context.catalog;
+            let partition = Partition::Day(now.day());
             // The plan reads only the catalog, so these segments need no objects.
             for mib in sizes {
                 let (entry, _) = one.build(&[(0, now.nanos(), "line".to_owned())]);

@@ -28,7 +28,8 @@ fn thirty_days_remove_exactly_what_is_due() {
         let mut one = compactor(&world, false, &Members::default());
         let limits = TenantLimits::new(limits, Default::default()).with_retention(true);
         one.compact = CompactJob::new(CompactContext { limits, ..one.context.clone() });
-        let (mut expected, mut yesterday) = (BTreeSet::<TestRow>::new(), BTreeSet::new());
+        let mut expected = BTreeSet::<TestRow>::new();
+        let mut yesterday = BTreeSet::new();
         for day in 0..30 {
             let noon = world.env.clock.now().day().start().plus(Span::from_hours(12));
             let rows: Vec<TestRow> =

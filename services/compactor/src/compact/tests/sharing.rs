@@ -48,7 +48,9 @@ impl Pair {
 
     async fn delete(&self) -> DeleteRequestId {
         let CompactContext { env, deletes, .. } = &self.owner.context;
-        let (id, end, query) = (env.new_delete_request_id(), env.clock.now(), r#"{app="a"} |= "drop""#);
+        let id = env.new_delete_request_id();
+        let end = env.clock.now();
+        let query = r#"{app="a"} |= "drop""#;
         let new =
             NewDelete { query: query.to_owned(), start: end.minus(Span::from_days(10)), end, created: end };
         deletes.create(&tenant(), id, new).await.unwrap();
@@ -126,7 +128,8 @@ fn compactors_that_disagree_neither_lose_rows_nor_keep_deleted_ones() {
     for seed in 0..20 {
         run(seed, async |world: World| {
             let mut pair = Pair::start(&world, ByteSize::bytes(0)).await;
-            let (id, random) = (pair.delete().await, &world.env.random);
+            let id = pair.delete().await;
+            let random = &world.env.random;
             let Pair { owner, helper, kept } = &mut pair;
             for _ in 0..6 {
                 owner.set_member(helper.context.node, random.below(2) == 0);

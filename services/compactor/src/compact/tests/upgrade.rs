@@ -13,7 +13,8 @@ async fn run_with_rewrites(one: &Compactor, interval: Duration) {
 /// The version of each live segment, read from its bytes. Older days come first.
 async fn versions(one: &Compactor) -> Vec<FormatVersion> {
     let catalog = &one.context.catalog;
-    let (mut partitions, mut versions) = (catalog.partitions(&tenant()).await.unwrap(), Vec::new());
+    let mut partitions = catalog.partitions(&tenant()).await.unwrap();
+    let mut versions = Vec::new();
     partitions.sort_unstable();
     for partition in partitions {
         let view = catalog.view(&tenant(), partition, Duration::ZERO).await.unwrap();

@@ -47,7 +47,9 @@ struct ActionLine<'t> {
 /// Returns the action of each record. As in Elasticsearch, an unreadable action fails the whole request, because
 /// nothing tells which of the following lines are documents.
 pub(super) fn read_bulk(text: &str, collector: &mut Collector<'_>) -> Result<Vec<BulkAction>, DecodeError> {
-    let (mut lines, mut members, mut actions) = (filled_lines(text), Vec::new(), Vec::new());
+    let mut lines = filled_lines(text);
+    let mut members = Vec::new();
+    let mut actions = Vec::new();
     let mut previous: Option<ActionLine<'_>> = None;
     while let Some(line) = lines.next() {
         // Most clients repeat the same action.

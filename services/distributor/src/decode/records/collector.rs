@@ -151,7 +151,8 @@ impl<'c> Collector<'c> {
 
     fn write_key(&mut self, fields: &[Member<'_>], index: &str) {
         self.key.clear();
-        let (rules, mut filled_label) = (self.context.rules, "");
+        let rules = self.context.rules;
+        let mut filled_label = "";
         for wanted in &self.label_fields {
             // Alternatives for one label follow each other.
             if wanted.label != filled_label
@@ -182,7 +183,8 @@ impl<'c> Collector<'c> {
     }
 
     fn labels_of_key(&self) -> Vec<(String, String)> {
-        let (mut labels, label_fields) = (self.context.options.labels.clone(), &self.label_fields);
+        let mut labels = self.context.options.labels.clone();
+        let label_fields = &self.label_fields;
         let mut add = |name: &str, value: Cow<'_, str>| {
             if !value.is_empty() && labels.iter().all(|(known, _)| known != name) {
                 labels.push((name.to_owned(), value.into_owned()));

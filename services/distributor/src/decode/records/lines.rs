@@ -14,7 +14,8 @@ pub(super) fn read_lines(text: &str, collector: &mut Collector<'_>) -> Result<()
 
 /// Also accepts an array of records, or one object on several lines.
 pub(super) fn read_json(text: &str, collector: &mut Collector<'_>) -> Result<(), DecodeError> {
-    let (whole, mut members) = (text.trim_ascii(), Vec::new());
+    let whole = text.trim_ascii();
+    let mut members = Vec::new();
     if whole.starts_with('[') && is_one_value(whole) {
         return for_each_element(whole, |element| {
             if element.starts_with('"') {

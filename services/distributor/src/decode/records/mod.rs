@@ -83,7 +83,8 @@ pub(crate) fn read_records(
     };
     // Programs on Windows begin with a byte order mark.
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
-    let (mut collector, mut actions) = (Collector::new(body, context, allowance), Vec::new());
+    let mut collector = Collector::new(body, context, allowance);
+    let mut actions = Vec::new();
     match format {
         RecordFormat::SeqEvents => seq::read_events(text, &mut collector)?,
         RecordFormat::Clef => seq::read_clef(text, &mut collector)?,

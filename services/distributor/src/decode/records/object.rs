@@ -57,7 +57,8 @@ fn find_below<'t>(members: &[Member<'t>], name: &str, descents: u32) -> Option<&
         .iter()
         .filter(|member| member.value.starts_with('{'))
         .find_map(|member| Some((member.value, name.strip_prefix(member.name)?.strip_prefix('.')?)))?;
-    let (descents, mut nested) = (descents.checked_sub(1)?, Vec::new());
+    let descents = descents.checked_sub(1)?;
+    let mut nested = Vec::new();
     read_object(value, &mut nested).ok()?;
     find_below(&nested, rest, descents)
 }

@@ -58,7 +58,8 @@ struct Event<'t> {
 }
 
 pub(super) fn read_clef(text: &str, collector: &mut Collector<'_>) -> Result<(), DecodeError> {
-    let (mut event, whole) = (Event::default(), text.trim_ascii());
+    let mut event = Event::default();
+    let whole = text.trim_ascii();
     if is_indented_object(whole) {
         return event.add_clef(whole, collector);
     }
@@ -66,7 +67,8 @@ pub(super) fn read_clef(text: &str, collector: &mut Collector<'_>) -> Result<(),
 }
 
 pub(super) fn read_events(text: &str, collector: &mut Collector<'_>) -> Result<(), DecodeError> {
-    let (allowance, mut deserializer) = (collector.allowance, serde_json::Deserializer::from_str(text));
+    let allowance = collector.allowance;
+    let mut deserializer = serde_json::Deserializer::from_str(text);
     let mut refusal = None;
     let read = deserializer.deserialize_map(Batch(EventList { collector, refusal: &mut refusal }));
     match (read.and_then(|has_events| deserializer.end().map(|()| has_events)), refusal) {

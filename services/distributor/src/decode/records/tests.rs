@@ -63,7 +63,8 @@ fn check(format: RecordFormat, options: &RecordOptions, body: impl AsRef<[u8]>, 
             let nanos = entry.time.timestamp().unwrap().nanos();
             let pairs =
                 entry.metadata.iter().map(|pair| format!(" {}={}", text(&pair.name), text(&pair.value)));
-            let (labels, pairs) = (labels.join(","), pairs.collect::<String>());
+            let labels = labels.join(",");
+            let pairs = pairs.collect::<String>();
             records.push((entry.record, format!("{nanos} [{labels}] {}{pairs}\n", text(&entry.line))));
         }
     }

@@ -114,7 +114,8 @@ const MAX_AHEAD_NANOS: i64 = 1_000_000_000;
 impl ArrivalTimes {
     /// Returns the first of `count` nanoseconds.
     pub(super) fn reserve(&self, now: Timestamp, count: u32) -> i64 {
-        let (mut next, now) = (self.next.lock(), now.nanos());
+        let mut next = self.next.lock();
+        let now = now.nanos();
         let first = if (0..MAX_AHEAD_NANOS).contains(&next.saturating_sub(now)) { *next } else { now };
         *next = first.saturating_add(count.into());
         first
@@ -149,7 +150,8 @@ fn separate_group(entries: &mut [PushedEntry], order: &mut Vec<(u64, PushedTime,
     order.sort_unstable();
     for same in order.chunk_by(|one, other| one.0 == other.0) {
         for pair in same.windows(2) {
-            let (before, place) = (entries[pair[0].2].time, pair[1].2);
+            let before = entries[pair[0].2].time;
+            let place = pair[1].2;
             if let Some(before) = before.timestamp().filter(|_| entries[place].time <= before) {
                 entries[place].time = PushedTime::from_nanos(before.nanos().saturating_add(1));
             }

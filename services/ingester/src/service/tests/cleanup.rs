@@ -125,10 +125,8 @@ fn a_failed_removal_is_repeated() {
         let first: SegmentId = ingester.shared.tenants.all()[0].rows.handed_over()[0].file_id();
         append_line(&node.service, 2, 2, "two").await?;
         flush_and_wait(&node).await?;
-        let (both, kept) = (
-            ingester.shared.capacity.disk.uploaded(),
-            crate::segment_file::name::finished(first, &context().tenant),
-        );
+        let both = ingester.shared.capacity.disk.uploaded();
+        let kept = crate::segment_file::name::finished(first, &context().tenant);
         world.wal_dir.keep_names(Some(kept.as_str()));
         world.env.sleep(Duration::from_secs(3600)).await;
         let left = ingester.shared.capacity.disk.uploaded();

@@ -163,7 +163,8 @@ fn a_crash_at_any_step_loses_and_duplicates_nothing() {
         let ((finished, copied), _) = run(calls, |world| async move {
             world.fuse.blow_after(calls);
             let acknowledged = parking_lot::Mutex::new(BTreeSet::new());
-            let (mut finished, mut copied) = (false, 0);
+            let mut finished = false;
+            let mut copied = 0;
             if let Ok(node) = begin(&world) {
                 let running = Box::pin(script(&world, &node, &acknowledged));
                 finished = matches!(select(running, Box::pin(world.fuse.blown())).await, Either::Left(_));

@@ -31,7 +31,8 @@ fn lines(reading: TailRead, filter: &TailFilter) -> (Vec<String>, u64) {
 
 #[test]
 fn a_tail_reads_later_pushes() {
-    let (feed, filter) = (Feed::new(FeedCount::default()), filter());
+    let feed = Feed::new(FeedCount::default());
+    let filter = filter();
     feed.offer(&push(1, &[(A, 1, "x before")]), WalPosition(1), at(0));
     let (listener, start) = feed.listen(Arc::clone(&filter), None, WalPosition(3));
     assert_eq!(start, WalPosition(3));
@@ -45,7 +46,8 @@ fn a_tail_reads_later_pushes() {
 
 #[test]
 fn a_tail_that_reconnects_soon_misses_nothing() {
-    let (feed, filter) = (Feed::new(FeedCount::default()), filter());
+    let feed = Feed::new(FeedCount::default());
+    let filter = filter();
     let (listener, _) = feed.listen(Arc::clone(&filter), None, WalPosition(0));
     feed.close(listener, at(0));
     feed.offer(&push(1, &[(A, 1, "x gap")]), WalPosition(1), at(1));
@@ -67,7 +69,8 @@ fn a_tail_that_reconnects_soon_misses_nothing() {
 
 #[test]
 fn a_slow_tail_gets_the_number_of_dropped_rows() {
-    let (feed, filter) = (Feed::new(FeedCount::default()), filter());
+    let feed = Feed::new(FeedCount::default());
+    let filter = filter();
     let (slow, _) = feed.listen(Arc::clone(&filter), None, WalPosition(0));
     let (other, _) = feed.listen(Arc::clone(&filter), None, WalPosition(0));
     let big = format!("x{}", "y".repeat(BUFFER_BYTES / 4));
@@ -103,7 +106,8 @@ fn pushes_do_not_run_a_costly_filter() {
 
 #[test]
 fn tenants_with_tails_share_the_buffer_memory() {
-    let (feeds, filter) = (FeedCount::default(), filter());
+    let feeds = FeedCount::default();
+    let filter = filter();
     let line = format!("x{}", "y".repeat(BUFFER_BYTES / 8));
     let buffered = |feed: &Feed| {
         for position in 1..=9 {

@@ -39,9 +39,10 @@ pub(crate) struct Census {
 impl Keeper {
     pub(crate) async fn start(world: &World) -> Self {
         let (env, clock) = world.another_machine();
-        let (host, rival) = (host_on(world, &env), world.another_machine().0);
-        let (scope, rival_scope) =
-            (start_compactor(&host).await, start_compactor(&host_on(world, &rival)).await);
+        let host = host_on(world, &env);
+        let rival = world.another_machine().0;
+        let scope = start_compactor(&host).await;
+        let rival_scope = start_compactor(&host_on(world, &rival)).await;
         Self { host, clock, off: Span::ZERO, _scope: scope, rival: (rival, rival_scope) }
     }
 

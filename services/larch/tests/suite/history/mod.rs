@@ -243,7 +243,8 @@ impl History {
     async fn flush(&self, wait_for_upload: bool) {
         let of = Some(tenant(self.any_tenant())).filter(|_| self.below(4) > 0);
         let request = FlushRequest { tenant: of, any_of: Vec::new(), wait_for_upload };
-        let (ingester, most) = (self.ingester(), Duration::from_secs(self.below(100)));
+        let ingester = self.ingester();
+        let most = Duration::from_secs(self.below(100));
         // Fails while the store or disk rejects writes.
         drop(tokio::time::timeout(most, ingester.flush(context(&tenant(0)).call, request)).await);
     }
@@ -251,15 +252,19 @@ impl History {
     /// Starts a flush without waiting for it.
     async fn flush_soon(&self) {
         let request = FlushRequest { tenant: None, any_of: Vec::new(), wait_for_upload: true };
-        let (ingester, most) = (self.ingester(), Duration::from_millis(self.below(60)));
+        let ingester = self.ingester();
+        let most = Duration::from_millis(self.below(60));
         drop(tokio::time::timeout(most, ingester.flush(context(&tenant(0)).call, request)).await);
     }
 
     /// Deletes some lines as the API does. The request is accepted when the ingester knows it, too.
     async fn delete(&mut self) {
-        let (of, text) = (self.any_tenant(), format!("line {}", self.below(12)));
-        let (id, deletes) = (self.world.env.new_delete_request_id(), &self.readers.host.deletes);
-        let (start, end) = (Timestamp::MIN, Timestamp::MAX);
+        let of = self.any_tenant();
+        let text = format!("line {}", self.below(12));
+        let id = self.world.env.new_delete_request_id();
+        let deletes = &self.readers.host.deletes;
+        let start = Timestamp::MIN;
+        let end = Timestamp::MAX;
         let query = format!(r#"{{app!=""}} |= "{text}""#);
         let new = NewDelete { query, start, end, created: self.world.env.clock.now() };
         let created = deletes.create(&tenant(of), id, new).await;
@@ -339,7 +344,8 @@ impl History {
     /// Queries rows while they are flushed.
     async fn query_during_flush(&mut self) {
         let of = self.any_tenant();
-        let (asked, begun) = (tenant(of), self.world.env.clock.now());
+        let asked = tenant(of);
+        let begun = self.world.env.clock.now();
         let (found, ()) = futures_util::future::join(self.readers.rows(&asked), self.flush(true)).await;
         self.note_times(of, begun);
         drop(self.judge_rows(of, found));
@@ -582,7 +588,8 @@ fn check_all(test: &'static str, seeds: u64, is_long: bool) {
         return;
     }
     let threads = std::thread::available_parallelism().map_or(1, |count| count.get() as u64);
-    let (mut queries, mut failed) = (0, 0);
+    let mut queries = 0;
+    let mut failed = 0;
     std::thread::scope(|scope| {
         let outcome = move |seed| outcome(test, seed, is_long);
         let some = |first: u64| move || (first..seeds).step_by(threads as usize).map(outcome).collect();
@@ -614,9 +621,11 @@ fn outcome(test: &str, seed: u64, is_long: bool) -> (u64, u64) {
 fn a_history_is_replayed_by_its_seed() {
     for seed in 0..5 {
         let again = || run(seed, |world| history(world, seed == 4));
-        let (first, second) = (again(), again());
+        let first = again();
+        let second = again();
         assert_eq!(first.0, second.0, "seed {seed}");
-        let (first, second) = (first.1.lines(), second.1.lines());
+        let first = first.1.lines();
+        let second = second.1.lines();
         for (before, after) in first.iter().zip(&second) {
             assert_eq!(before, after, "seed {seed}");
         }
@@ -666,7 +675,8 @@ fn a_hundred_crashes_in_a_row_store_each_row_once() {
 /// Cuts the power after `calls` calls of a flush and its upload, and then queries. Returns whether the upload had ended.
 async fn crash_during_upload(world: World, calls: u64, counts_first: bool) -> bool {
     let mut history = History::begin(world, false).await;
-    let (ingester, fuse) = (history.ingester(), history.world.fuse.clone());
+    let ingester = history.ingester();
+    let fuse = history.world.fuse.clone();
     let rows: Vec<Row> =
         (0..2).map(|day| (0, BASE.nanos() + day * NANOS_PER_DAY, format!("line {day}"))).collect();
     ingester.append(context(&tenant(0)), request(1, &rows)).await.expect("nothing is in the way");

@@ -89,7 +89,8 @@ impl Model {
 
     /// Sets the time of the readers when a query began, and the latest time of any clock when it ended.
     pub(crate) fn set_times(&mut self, begun: Timestamp, latest: Timestamp) {
-        (self.expired, self.maybe_expired) = (begun.minus(PERIOD).nanos(), latest.minus(PERIOD).nanos());
+        self.expired = begun.minus(PERIOD).nanos();
+        self.maybe_expired = latest.minus(PERIOD).nanos();
     }
 
     fn is_deleted(&self, row: &Row) -> bool {
@@ -129,7 +130,9 @@ impl Model {
         let may = samples(metric, all);
         for key in must.keys().chain(found.keys()) {
             let value = |samples: &Samples| samples.get(key).copied().unwrap_or(0.0);
-            let (least, most, found) = (value(&must), value(&may), value(found));
+            let least = value(&must);
+            let most = value(&may);
+            let found = value(found);
             // Sums of rates are not exact.
             let is_within = least - 1e-9 <= found && found <= most + 1e-9;
             assert!(is_within, "{metric:?} of {key:?}: {found}, and it must be from {least} to {most}");

@@ -33,7 +33,8 @@ pub(crate) fn host(world: &World) -> Host {
 
 /// Builds the environment of a process on another machine.
 pub(crate) fn host_on(world: &World, env: &Env) -> Host {
-    let (metrics, local) = (Registry::default(), LocalTransport::new());
+    let metrics = Registry::default();
+    let local = LocalTransport::new();
     let dir = world.wal_dir.clone();
     let backing = Backing::other(Arc::new(world.store.clone()));
     let store = Store::new(backing, StoreOptions::default(), env.clone(), &metrics);
@@ -105,7 +106,8 @@ impl TestReaders {
     /// Starts the readers with an on-disk cache that survives restarts.
     pub(crate) async fn build(world: &World, cache: &SimDir) -> Self {
         let host = host(world);
-        let (scope, queue) = (Scope::default(), Arc::new(Queue::default()));
+        let scope = Scope::default();
+        let queue = Arc::new(Queue::default());
         let opened = host.segments.open_disk_cache(Arc::new(cache.clone()), &scope).await;
         opened.expect("a directory that nobody has");
         let here: larch_types::Address = "queue:1".parse().expect("an address");

@@ -90,7 +90,8 @@ impl TenantObjects {
         for id in self.objects.keys().filter_map(|name| parse_segment_name(name)) {
             assert!(self.ever.live_entry(id).is_some(), "segment {id} is an orphan");
         }
-        let (mut folded, mut unfolded) = (BTreeSet::new(), BTreeMap::new());
+        let mut folded = BTreeSet::new();
+        let mut unfolded = BTreeMap::new();
         for fact in &self.facts {
             if let FactBody::Snap { folds, .. } = &fact.body {
                 folded.extend(folds.iter().copied());

@@ -39,7 +39,8 @@ fn many_tenants_stay_in_budget_through_an_outage_with_restarts() {
                 204
             );
         }
-        let (at_start, mut adopted) = (cluster.world.fuse.calls(), 0);
+        let at_start = cluster.world.fuse.calls();
+        let mut adopted = 0;
         cluster.world.store.refuse(1000);
         for minute in 0..OUTAGE_MINUTES {
             assert_bytes_in_budget(&cluster, tenants);
@@ -59,7 +60,8 @@ fn many_tenants_stay_in_budget_through_an_outage_with_restarts() {
         cluster.sleep(RECOVERY_MINUTES * 60).await;
 
         assert_bytes_in_budget(&cluster, tenants);
-        let (in_outage, in_recovery) = (at_return - at_start, cluster.world.fuse.calls() - at_return);
+        let in_outage = at_return - at_start;
+        let in_recovery = cluster.world.fuse.calls() - at_return;
         assert!(in_outage <= REQUESTS_PER_SECOND * OUTAGE_MINUTES * 60, "{in_outage} requests in the outage");
         assert!(in_recovery <= REQUESTS_PER_TENANT * tenants, "{in_recovery} requests after the outage");
         // A primary that restarts knows only the attempts in its log. Its backups adopt the others, even if they are flushed.

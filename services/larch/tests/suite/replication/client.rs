@@ -125,7 +125,8 @@ impl Client {
     async fn push_rows(&self, gateway: &Router, tenant: usize, rows: std::ops::Range<u64>) -> bool {
         let mut lines = Vec::new();
         for row in rows.clone() {
-            let (model, line) = (&mut self.models.lock()[tenant], self.line(row));
+            let model = &mut self.models.lock()[tenant];
+            let line = self.line(row);
             model.pushes.entry(row).or_default().push(rows.start);
             model.pushed_bytes += line.len() as u64;
             lines.push((if self.has_ties { row / 3 } else { row }, line));
@@ -274,7 +275,8 @@ pub(crate) async fn post(machine: &Machine, path: &str) {
 }
 
 fn with_range(path: &str, query: &str) -> String {
-    let (start, end) = ((MIDNIGHT - 300).to_string(), (MIDNIGHT + 300).to_string());
+    let start = (MIDNIGHT - 300).to_string();
+    let end = (MIDNIGHT + 300).to_string();
     with_query(path, [("query", query), ("start", &start), ("end", &end)])
 }
 

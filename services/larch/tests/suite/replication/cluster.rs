@@ -221,7 +221,9 @@ async fn gossip(
     shares_work: bool,
 ) {
     let mut heard: BTreeMap<Address, (Monotonic, Vec<Member>)> = BTreeMap::new();
-    let (mut changes, mut views, mut own) = (running.subscribe(), members.watch(), members.own());
+    let mut changes = running.subscribe();
+    let mut views = members.watch();
+    let mut own = members.own();
     loop {
         world.env.sleep(Duration::from_millis(world.env.random.below(2000))).await;
         if own != members.own() {
@@ -244,7 +246,8 @@ async fn gossip(
             }
         }
         members.set_others(others);
-        let (change, view) = (pin!(changes.changed()), pin!(views.changed()));
+        let change = pin!(changes.changed());
+        let view = pin!(views.changed());
         drop(tokio::time::timeout(Duration::from_secs(10), select(change, view)).await);
     }
 }

@@ -37,7 +37,8 @@ impl RowReader {
     /// The rows that an ingester would have after a power cut now.
     pub(crate) fn main_disk(&mut self, disk: &SimDir) -> Rows {
         let disk = disk.synced();
-        let (mut pushes, mut files) = (Vec::<Record>::new(), [Vec::new(), Vec::new()]);
+        let mut pushes = Vec::<Record>::new();
+        let mut files = [Vec::new(), Vec::new()];
         let mut handed_over = BTreeSet::new();
         for mut record in records(&disk, ".wal") {
             match record.kind {
@@ -93,7 +94,8 @@ impl RowReader {
     /// Panics if the segment does not verify.
     pub(crate) fn segment(&mut self, tenant: usize, object: Bytes) -> Rows {
         self.cached(tenant, object, |object| {
-            let (segment, mut rows) = (verify(object).expect("an intact segment"), Vec::new());
+            let segment = verify(object).expect("an intact segment");
+            let mut rows = Vec::new();
             for number in 0..segment.totals().chunks {
                 let chunk = segment.chunk_of(object, number, Columns::ALL).expect("a chunk");
                 rows.extend(chunk.lines(&mut Decoder::new()).expect("lines").iter().map(number_of));
@@ -127,7 +129,8 @@ fn records(disk: &SimDir, suffix: &str) -> Vec<Record> {
             if std::mem::take(&mut is_header) {
                 return;
             }
-            let (kind, len) = (body.get_u8(), body.get_u8());
+            let kind = body.get_u8();
+            let len = body.get_u8();
             let name = body.split_to(len.into());
             let tenant = TENANTS.iter().position(|tenant| name == tenant).expect("a known tenant");
             records.push(Record { position: position.0, kind, tenant, body });

@@ -82,11 +82,11 @@ impl History {
         if is_long {
             cluster.client.add_large_row(&random);
         }
-        let (inspector, inspections) =
-            (Inspector::new(&cluster.world, &cluster.client, &cluster.ingesters), Scope::default());
+        let inspector = Inspector::new(&cluster.world, &cluster.client, &cluster.ingesters);
+        let inspections = Scope::default();
         inspections.spawn("inspector", inspector.clone().run());
-        let (clients, snapshots) =
-            (Scope::default(), cluster.ingesters.iter().map(Machine::snapshot).collect());
+        let clients = Scope::default();
+        let snapshots = cluster.ingesters.iter().map(Machine::snapshot).collect();
         Self {
             cluster,
             clients,
@@ -110,7 +110,8 @@ impl History {
 
     async fn step(&mut self) {
         self.start_request();
-        let (fault, ingester) = (self.below(32), self.below(ZONES.len() as u64) as usize);
+        let fault = self.below(32);
+        let ingester = self.below(ZONES.len() as u64) as usize;
         info!(fault, ingester, "step");
         // Faults often hit a request or an upload halfway.
         let pause = self.pick(&[0, 3, 10, 200, 5000, 20_000]);
@@ -168,8 +169,8 @@ impl History {
     async fn suspend_any(&self) {
         let machines: Vec<&Machine> =
             self.cluster.running_ingesters().chain(&self.cluster.gateways).collect();
-        let (pause, seconds) =
-            (&self.pick(&machines).pause, self.pick(&[5, 90, if self.is_long { 3 * 3600 } else { 700 }]));
+        let pause = &self.pick(&machines).pause;
+        let seconds = self.pick(&[5, 90, if self.is_long { 3 * 3600 } else { 700 }]);
         pause.begin();
         self.start_request();
         self.cluster.sleep(seconds).await;
@@ -178,11 +179,16 @@ impl History {
     }
 
     fn start_request(&self) {
-        let (client, totals) = (self.cluster.client.clone(), Arc::clone(&self.totals));
+        let client = self.cluster.client.clone();
+        let totals = Arc::clone(&self.totals);
         let machine = &self.cluster.gateways[self.pick(&[0, 1])];
-        let (gateway, inspector) = (machine.process().http.clone(), self.inspector.clone());
-        let (search, total) = (self.below(SEARCHES.len() as u64) as usize, self.pick(&TOTALS));
-        let (kind, tenant, rows) = (self.below(10), self.pick(&[0, 0, 1]), 1 + self.below(4));
+        let gateway = machine.process().http.clone();
+        let inspector = self.inspector.clone();
+        let search = self.below(SEARCHES.len() as u64) as usize;
+        let total = self.pick(&TOTALS);
+        let kind = self.below(10);
+        let tenant = self.pick(&[0, 0, 1]);
+        let rows = 1 + self.below(4);
         let request = async move {
             let succeeded = match kind {
                 0..=3 => client.push(&gateway, tenant, rows).await,
@@ -270,7 +276,8 @@ impl History {
 
     /// Wipes or damages a disk.
     async fn destroy(&mut self, ingester: usize) {
-        let (world, damaged) = (self.cluster.world.clone(), self.pick(&[None, None, Some(0), Some(1)]));
+        let world = self.cluster.world.clone();
+        let damaged = self.pick(&[None, None, Some(0), Some(1)]);
         self.harm_disks(ingester, |machine| match damaged {
             None => machine.replace_disks(&world),
             Some(disk) => machine.damage_log(disk),
@@ -283,7 +290,8 @@ impl History {
     async fn turn_back_disk(&mut self, ingester: usize) {
         self.heal().await;
         self.cluster.sleep(45).await;
-        let (world, kind) = (self.cluster.world.clone(), self.below(6) as usize);
+        let world = self.cluster.world.clone();
+        let kind = self.below(6) as usize;
         let is_unseen = kind == 2;
         if is_unseen {
             self.snapshots[ingester] = self.cluster.ingesters[ingester].snapshot();
@@ -359,7 +367,8 @@ impl History {
     }
 
     fn harm_store(&self) {
-        let (store, per_mille) = (&self.cluster.world.store, self.pick(&[200, 1000]));
+        let store = &self.cluster.world.store;
+        let per_mille = self.pick(&[200, 1000]);
         match self.below(7) {
             0 => store.refuse(per_mille),
             1 => store.lose_answers(per_mille),
@@ -372,8 +381,8 @@ impl History {
     }
 
     fn harm_machine(&self, ingester: usize) {
-        let (machine, step) =
-            (&self.cluster.ingesters[ingester], Span::from_secs(self.below(172_800) as i64 - 86_400));
+        let machine = &self.cluster.ingesters[ingester];
+        let step = Span::from_secs(self.below(172_800) as i64 - 86_400);
         match self.below(4) {
             0 => machine.disks.iter().for_each(|disk| disk.set_capacity(1000)),
             1 => self.pick(&machine.disks).fail_syncs(1 + self.below(5) as u32),
@@ -454,15 +463,18 @@ impl History {
 
     /// Compares log queries and totals of both gateways. Returns the number of rows.
     async fn query_all(&self) -> u64 {
-        let (client, mut count) = (&self.cluster.client, 0);
+        let client = &self.cluster.client;
+        let mut count = 0;
         for tenant in 0..TENANTS.len() {
             let query = async |gateway| {
                 let search = self.below(SEARCHES.len() as u64) as usize;
                 client.query(self.cluster.gateway(gateway), tenant, search).await.expect("the query succeeds")
             };
-            let (before, mut sums) = (query(0).await, Vec::new());
+            let before = query(0).await;
+            let mut sums = Vec::new();
             // The second answer of the second gateway may come from its cache.
-            let (one, other) = (self.pick(&TOTALS), self.pick(&TOTALS));
+            let one = self.pick(&TOTALS);
+            let other = self.pick(&TOTALS);
             for (gateway, total) in [(0, one), (1, other), (1, other)] {
                 let sum = client.total(self.cluster.gateway(gateway), tenant, total).await;
                 sums.push((gateway, total, sum.expect("the query succeeds")));

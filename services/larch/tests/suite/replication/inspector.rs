@@ -114,7 +114,8 @@ impl Inspector {
             }
         }
         if std::mem::replace(store_version, self.world.store.version()) != *store_version {
-            let (all, now) = (self.world.store.contents(), self.world.env.clock.monotonic());
+            let all = self.world.store.contents();
+            let now = self.world.env.clock.monotonic();
             paths.extend(all.iter().map(|(path, _)| path.clone()).filter(|path| !path.contains("/clock-")));
             assert!(paths.len() <= MAX_OBJECTS, "too many objects were written: {paths:?}");
             for (tenant, objects) in tenants.iter_mut().enumerate() {

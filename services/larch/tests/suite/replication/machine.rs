@@ -94,8 +94,10 @@ impl Machine {
     }
 
     pub(crate) async fn start(&mut self, world: &World, options: Options) {
-        let (host, scope) = (self.host(world, options), Scope::with_pause(self.pause.clone()));
-        let (mut http, mut modules) = (Router::new(), Vec::new());
+        let host = self.host(world, options);
+        let scope = Scope::with_pause(self.pause.clone());
+        let mut http = Router::new();
+        let mut modules = Vec::new();
         for role in (self.roles)(options) {
             let service = role.build(&host).expect("a role");
             http = http.merge(service.http).merge(service.http_self_bounded);
@@ -219,7 +221,8 @@ impl Machine {
     }
 
     fn host(&self, world: &World, options: Options) -> Host {
-        let (env, metrics) = (self.env.clone(), Registry::default());
+        let env = self.env.clone();
+        let metrics = Registry::default();
         let store = Store::new(
             Backing::other(Arc::new(world.store.clone())),
             StoreOptions::default(),
@@ -246,7 +249,8 @@ impl Machine {
             .expect("a rule"),
             ..LimitsSettings::default()
         };
-        let (name, zone) = (self.address.to_string(), self.zone.to_owned());
+        let name = self.address.to_string();
+        let zone = self.zone.to_owned();
         let disks = self.disks.clone();
         Host {
             settings: Arc::new(settings),

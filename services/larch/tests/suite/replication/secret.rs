@@ -239,7 +239,8 @@ impl Hunt {
 
     /// The answers of both gateways that show the secret. Panics if another line is missing.
     async fn revealing_endpoints(&self) -> Vec<String> {
-        let (start, end) = (self.start.to_string(), (self.start + 3600).to_string());
+        let start = self.start.to_string();
+        let end = (self.start + 3600).to_string();
         let mut revealing = Vec::new();
         for gateway in 0..self.caches.len() {
             for (path, query) in ENDPOINTS {
@@ -315,7 +316,8 @@ impl Hunt {
     }
 
     fn is_in_segment(&mut self, object: &Bytes) -> bool {
-        let (segment, mut is_found) = (verify(object).expect("an intact segment"), false);
+        let segment = verify(object).expect("an intact segment");
+        let mut is_found = false;
         for stream in 0..segment.index().streams() {
             is_found |= segment.index().labels(stream).expect("labels").canonical().contains(SECRET);
         }
@@ -334,7 +336,8 @@ impl Hunt {
 /// Searches the compressed pushes. Other records are plain.
 fn is_in_log(disk: &SimDir, name: &FileName) -> bool {
     const ATTEMPT: u8 = 6;
-    let (mut is_found, mut is_header) = (false, name.as_str().ends_with(".rows"));
+    let mut is_found = false;
+    let mut is_header = name.as_str().ends_with(".rows");
     let read = read_copy(disk, name, |_, mut record| {
         if !std::mem::take(&mut is_header) && record.get_u8() == ATTEMPT {
             let tenant = record.get_u8();

@@ -189,7 +189,8 @@ fn old_ingesters_start_while_new_ones_end_them() {
                 drop(cluster.try_read().await);
             }
             for (old, new) in [P, B, C].into_iter().flat_map(|old| [(old, 3), (old, 4), (old, 5)]) {
-                let (old, new) = (&cluster.ingesters[old].address, &cluster.ingesters[new].address);
+                let old = &cluster.ingesters[old].address;
+                let new = &cluster.ingesters[new].address;
                 let [writer, reader] = [WRITER, READER].map(|gateway| &cluster.gateways[gateway].address);
                 for (from, to) in [(old, new), (new, old), (writer, new), (reader, old)] {
                     cluster.world.net.heal(from, to);

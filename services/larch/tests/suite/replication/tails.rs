@@ -36,7 +36,8 @@ struct Frames {
 impl Tail {
     pub(crate) async fn open(cluster: &Cluster) -> Self {
         let (client, server) = tokio::io::duplex(1 << 20);
-        let (scope, service) = (Scope::default(), TowerToHyperService::new(cluster.gateway(READER).clone()));
+        let scope = Scope::default();
+        let service = TowerToHyperService::new(cluster.gateway(READER).clone());
         scope.spawn("tail server", async move {
             drop(http1::Builder::new().serve_connection(TokioIo::new(server), service).with_upgrades().await);
         });
@@ -45,7 +46,8 @@ impl Tail {
         request.headers_mut().insert("x-scope-orgid", TENANTS[0].parse().expect("a header"));
         let (mut socket, _) = tokio_tungstenite::client_async(request, client).await.expect("a tail");
         let received = Arc::new(Mutex::new(Frames::default()));
-        let (inner, shared) = (scope.clone(), Arc::clone(&received));
+        let inner = scope.clone();
+        let shared = Arc::clone(&received);
         scope.spawn("tail client", async move {
             while let Some(Some(Ok(message))) = inner.until_cancelled(socket.next()).await {
                 if let Message::Text(text) = message {
@@ -144,7 +146,8 @@ fn a_tail_gets_the_last_rows_before_a_crash() {
 #[test]
 fn a_tail_is_told_about_an_ingester_that_returns_without_its_rows() {
     schedule(THREE, async |cluster| {
-        let (tail, snapshot) = (Tail::open(cluster).await, cluster.ingesters[P].snapshot());
+        let tail = Tail::open(cluster).await;
+        let snapshot = cluster.ingesters[P].snapshot();
         cluster.disconnect_gateway(READER, &[P]);
         cluster.sleep(6).await;
         cluster.write().await;

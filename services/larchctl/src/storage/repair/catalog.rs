@@ -44,7 +44,8 @@ impl Repair<'_> {
 
     /// Returns the facts after the repair.
     pub(super) async fn repair_facts(&mut self, partition: Partition) -> Result<Facts, ObjectError> {
-        let (mut facts, mut tried) = (self.read_facts(partition).await?, BTreeSet::new());
+        let mut facts = self.read_facts(partition).await?;
+        let mut tried = BTreeSet::new();
         // An add that returns may name another missing one.
         while facts.problems().iter().any(|(name, _)| !tried.contains(name)) {
             // Removals come first, because they decide whether an add is still needed.
@@ -108,7 +109,9 @@ impl Repair<'_> {
     }
 
     fn lossless_rebuild(&self) -> Rebuild<'_> {
-        let (store, catalog, env) = (&self.tool.store, &self.tool.catalog, &self.tool.env);
+        let store = &self.tool.store;
+        let catalog = &self.tool.catalog;
+        let env = &self.tool.env;
         Rebuild { store, catalog, env, tenant: self.tenant, mode: RebuildMode::Lossless }
     }
 }
@@ -124,7 +127,8 @@ const fn describe_loss(document: DeleteDocument) -> &'static str {
 
 /// The fact in an object, if it and all its embedded segments are intact.
 fn decode_intact(partition: Partition, name: FactName, bytes: Bytes) -> Option<(Fact, Bytes)> {
-    let (fact, mut sets) = (Fact::decode(name, &bytes).ok()?, CatalogSets::default());
+    let fact = Fact::decode(name, &bytes).ok()?;
+    let mut sets = CatalogSets::default();
     sets.apply(&fact);
     Content::of_fact(partition, name, &sets).check(&bytes, Depth::Rows).ok()?;
     Some((fact, bytes))

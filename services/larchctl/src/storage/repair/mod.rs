@@ -83,8 +83,11 @@ impl RepairArgs {
         for place in &self.backup {
             archives.push(open_archive(tool, place).await?.store);
         }
-        let (mut copies, mut outcomes) = (Copies::new(tool.store.clone(), archives), Outcomes::default());
-        let (mut pins, accepts_loss, mut ending) = (Pins::new(tool)?, self.accept_loss, Ok(()));
+        let mut copies = Copies::new(tool.store.clone(), archives);
+        let mut outcomes = Outcomes::default();
+        let mut pins = Pins::new(tool)?;
+        let accepts_loss = self.accept_loss;
+        let mut ending = Ok(());
         for (tenant, objects) in &work {
             let mut repair =
                 Repair { tool, tenant, accepts_loss, copies: &mut copies, outcomes: &mut outcomes };
@@ -113,8 +116,8 @@ type NamedObjects = BTreeMap<Partition, BTreeSet<Key>>;
 fn parse_objects(words: &[String]) -> Result<BTreeMap<TenantId, NamedObjects>, String> {
     let parse = |word: &str| {
         let (tenant, name) = word.split_once('/')?;
-        let (tenant, partition) =
-            (TenantId::from_key(tenant)?, name.split('/').nth(1)?.parse::<Partition>().ok()?);
+        let tenant = TenantId::from_key(tenant)?;
+        let partition = name.split('/').nth(1)?.parse::<Partition>().ok()?;
         Some((Key::of_object(&tenant, name)?, tenant, partition))
     };
     let mut objects = BTreeMap::<TenantId, NamedObjects>::new();
@@ -145,7 +148,8 @@ impl Repair<'_> {
         partition: Partition,
         named: Option<&BTreeSet<Key>>,
     ) -> Result<(), ObjectError> {
-        let (Tool { store, catalog, .. }, tenant) = (self.tool, self.tenant);
+        let Tool { store, catalog, .. } = self.tool;
+        let tenant = self.tenant;
         let facts = self.repair_facts(partition).await?;
         // Without all facts, nobody knows which segments are live.
         if !facts.bad.is_empty() {
@@ -183,7 +187,8 @@ impl Repair<'_> {
 
     /// A mistyped key must not look repaired. A replaced segment is no mistake: it needs no repair any more.
     fn report_unknown(&mut self, partition: Partition, named: &BTreeSet<Key>, facts: &Facts) {
-        let (tenant, mut unknown) = (self.tenant, named.clone());
+        let tenant = self.tenant;
+        let mut unknown = named.clone();
         let removed = facts.sets.removals().values().flat_map(|removal| &removal.inputs);
         let known = removed
             .map(|input| inputs::key_of(tenant, partition, *input))

@@ -111,7 +111,8 @@ impl Loss {
 
     /// Some chunks of a segment, with one gap for each stream and chunk. `None` if there are none.
     pub(super) fn of_chunks(segment: &Segment, chunks: &BTreeSet<u32>) -> Result<Option<Self>, Corrupt> {
-        let (index, mut gaps) = (segment.index(), Vec::new());
+        let index = segment.index();
+        let mut gaps = Vec::new();
         for stream in 0..index.streams() {
             for span in index.spans(stream)?.iter().filter(|span| chunks.contains(&span.chunk)) {
                 let range = Some((span.first_time, span.last_time));

@@ -97,7 +97,8 @@ impl Repair<'_> {
                 inputs.push(own);
                 // If the writer made a mistake, chunks with correct checksums can be unreadable too.
                 if let (Ok(of_chunks), Ok(new)) = (of_chunks, self.build(entry, &inputs, deleted, is_whole)) {
-                    (loss, built) = (of_chunks, Some(new));
+                    loss = of_chunks;
+                    built = Some(new);
                 }
                 inputs.pop();
             }
@@ -129,8 +130,8 @@ impl Repair<'_> {
         };
         Ok(match Segment::open(&bytes, bytes.len() as u64) {
             Ok(segment) if segment.provenance().id == entry.id => {
-                let (applied, skipped_chunks) =
-                    (entry.deletes_applied.clone(), damaged_chunks(&segment, &bytes));
+                let applied = entry.deletes_applied.clone();
+                let skipped_chunks = damaged_chunks(&segment, &bytes);
                 Remains::Chunks(
                     Box::new(segment),
                     MergeInput { id: entry.id, bytes, applied, skipped_chunks },
@@ -191,7 +192,8 @@ impl Repair<'_> {
     }
 
     async fn replace(&self, old: &SegmentEntry, new: Option<Replacement>) -> Result<(), ObjectError> {
-        let (store, catalog) = (&self.tool.store, &self.tool.catalog);
+        let store = &self.tool.store;
+        let catalog = &self.tool.catalog;
         let last = self.tool.env.clock.monotonic().plus(LATEST_FACT);
         let mut outputs = Vec::new();
         if let Some(Replacement { entry, bytes }) = new {

@@ -30,7 +30,8 @@ fn a_backup_continues_after_damaged_objects() {
         add(&tool, segment(3, 20..30, &[], &[]), false).await?;
         add(&tool, segment(4, 30..40, &[], &[]), false).await
     });
-    let (data, backup) = (installation.folder.path().join("data"), installation.backup_path());
+    let data = installation.folder.path().join("data");
+    let backup = installation.backup_path();
     fs::create_dir_all(data.join("u/rules/n")).unwrap();
     fs::write(data.join("u/rules/n/g"), "x").unwrap();
     fs::remove_file(installation.segment_file(1)).unwrap();
@@ -135,10 +136,10 @@ fn serve_until_pinned(listener: &TcpListener, installation: &Installation) -> Tc
 #[test]
 fn an_interrupted_backup_removes_its_pin() {
     for signal in ["INT", "TERM"] {
-        let (installation, listener) =
-            (Installation::with_two_segments(), TcpListener::bind("127.0.0.1:0").unwrap());
-        let (target, address) =
-            (installation.folder.path().join("target.yaml"), listener.local_addr().unwrap());
+        let installation = Installation::with_two_segments();
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let target = installation.folder.path().join("target.yaml");
+        let address = listener.local_addr().unwrap();
         fs::write(
             &target,
             format!("common: {{storage: {{s3: {{s3: 'http://key:secret@{address}/bucket'}}}}}}"),
@@ -198,8 +199,8 @@ fn neither_a_typo_nor_a_call_for_help_looks_like_work() {
 fn links_out_of_a_backup_or_a_store_are_not_followed() {
     let installation = Installation::with_two_segments();
     let backup = installation.back_up();
-    let (data, private) =
-        (installation.folder.path().join("data"), installation.folder.path().join("private"));
+    let data = installation.folder.path().join("data");
+    let private = installation.folder.path().join("private");
     fs::create_dir(&private).unwrap();
     fs::write(private.join("key"), "hush").unwrap();
     for (root, name, target, command) in [

@@ -41,7 +41,8 @@ impl Installation {
 
     /// The seconds of all rows in live segments, sorted. Delete requests hide nothing here.
     pub(crate) fn stored_seconds(&self) -> Vec<i64> {
-        let (mut seconds, tenant) = (Vec::new(), tenant());
+        let mut seconds = Vec::new();
+        let tenant = tenant();
         self.with(async |tool: Tool| {
             for partition in partitions_of(&tool.store, &tenant).await.unwrap() {
                 for entry in tool.catalog.view(&tenant, partition, Duration::ZERO).await.unwrap().segments() {
@@ -72,7 +73,8 @@ impl Installation {
             put(&tool, &output).await;
             let size = output.len() as u64;
             let entry = entry_of(&Segment::open(&output, size).unwrap(), size).unwrap();
-            let (tenant, partition) = (tenant(), entry.partition);
+            let tenant = tenant();
+            let partition = entry.partition;
             let view = tool.catalog.view(&tenant, partition, Duration::ZERO).await.unwrap();
             let input = |old: &SegmentEntry| Input {
                 id: old.id,
@@ -80,8 +82,8 @@ impl Installation {
             };
             let inputs =
                 view.segments().filter(|old| inputs.contains(&old.id.as_u128())).map(input).collect();
-            let (id, last) =
-                (tool.catalog.new_fact_id(), tool.env.clock.monotonic().plus(Duration::from_secs(60)));
+            let id = tool.catalog.new_fact_id();
+            let last = tool.env.clock.monotonic().plus(Duration::from_secs(60));
             tool.catalog
                 .swap(&tenant, partition, id, vec![entry], inputs, last)
                 .await
@@ -98,7 +100,8 @@ impl Installation {
     /// Requests to delete the seconds 5 to 14.
     pub(crate) fn create_delete(&self, tenant: &str, id: u128) {
         self.with(async |tool: Tool| {
-            let (start, end) = (Timestamp::from_secs(5), Timestamp::from_secs(15));
+            let start = Timestamp::from_secs(5);
+            let end = Timestamp::from_secs(15);
             let new = NewDelete { query: r#"{app="a"}"#.to_owned(), start, end, created: end };
             let deletes = Deletes::new(tool.store.clone(), tool.env.clone());
             deletes.create(&tenant.parse().unwrap(), DeleteRequestId::from_u128(id), new).await.unwrap();
@@ -162,7 +165,8 @@ pub(crate) fn build(provenance: Provenance, apps: &[(&str, Vec<i64>)], width: us
     for (app, seconds) in apps {
         let stream = builder.stream(&format!("{{app={app:?}}}").parse().unwrap()).unwrap();
         for second in seconds {
-            let (timestamp, line) = (Timestamp::from_secs(*second), format!("line {second:<width$}"));
+            let timestamp = Timestamp::from_secs(*second);
+            let line = format!("line {second:<width$}");
             builder
                 .push(stream, &Row { timestamp, line: line.as_bytes(), metadata: &[], level: None }, None)
                 .unwrap();
@@ -179,7 +183,8 @@ pub(crate) fn flip_at(file: &Path, offset: impl Fn(usize) -> usize) {
 }
 
 fn seconds_of(bytes: &Bytes) -> Vec<i64> {
-    let (segment, mut seconds) = (larch_segment::verify(bytes).unwrap(), Vec::new());
+    let segment = larch_segment::verify(bytes).unwrap();
+    let mut seconds = Vec::new();
     for number in 0..segment.totals().chunks {
         let chunk = segment.chunk_of(bytes, number, Columns::ALL).unwrap();
         for (row, nanos) in chunk.times().unwrap().iter().enumerate() {

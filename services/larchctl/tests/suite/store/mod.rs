@@ -48,7 +48,8 @@ impl Installation {
 
     /// Files below the installation whose path has the text.
     fn files(&self, part: &str) -> Vec<PathBuf> {
-        let (mut found, mut waiting) = (Vec::new(), vec![self.folder.path().to_owned()]);
+        let mut found = Vec::new();
+        let mut waiting = vec![self.folder.path().to_owned()];
         while let Some(folder) = waiting.pop() {
             for entry in fs::read_dir(folder).unwrap() {
                 let path = entry.unwrap().path();
@@ -78,7 +79,8 @@ fn segment(id: u128, lines: std::ops::Range<i64>, inputs: &[u128], siblings: &[u
         };
         builder.push(stream, &row, None).unwrap();
     }
-    let (id, uploader) = (SegmentId::from_u128(id), NodeId::from_u128(9));
+    let id = SegmentId::from_u128(id);
+    let uploader = NodeId::from_u128(9);
     let provenance = Provenance {
         id,
         uploader,
@@ -96,7 +98,8 @@ async fn add(tool: &Tool, bytes: Bytes, carried: bool) -> Result<(), String> {
     let entry = entry_of(&opened, bytes.len() as u64).unwrap();
     let last = tool.env.clock.monotonic().plus(Duration::from_secs(3600));
     // Like an ingester, which gives an add the id of its segment.
-    let (partition, id) = (entry.partition, FactId::from_u128(entry.id.as_u128()));
+    let partition = entry.partition;
+    let id = FactId::from_u128(entry.id.as_u128());
     if !carried {
         let key = Key::segment(&tenant, partition, entry.id);
         tool.store.put(&key, bytes.clone()).await.map_err(|error| error.to_string())?;
@@ -200,13 +203,14 @@ fn a_lost_catalog_is_made_again() {
         ] {
             put(&tool, &merged).await;
         }
-        let (tenant, input) =
-            ("t".parse().unwrap(), |id| Input { id: SegmentId::from_u128(id), embedded_in: None });
+        let tenant = "t".parse().unwrap();
+        let input = |id| Input { id: SegmentId::from_u128(id), embedded_in: None };
         let bytes = segment(10, 0..5, &[1, 3], &[11]);
         let entry =
             entry_of(&Segment::open(&bytes, bytes.len() as u64).unwrap(), bytes.len() as u64).unwrap();
         let last = tool.env.clock.monotonic().plus(Duration::from_secs(60));
-        let (partition, id) = (entry.partition, tool.catalog.new_fact_id());
+        let partition = entry.partition;
+        let id = tool.catalog.new_fact_id();
         let inputs = vec![input(1), input(3)];
         tool.catalog.swap(&tenant, partition, id, vec![entry], inputs, last).await.map_err(|e| e.to_string())
     });
@@ -235,18 +239,21 @@ fn a_lost_catalog_is_made_again() {
 /// A day is readable again once what cannot be read of its catalog is set aside, with all rows that it carried.
 #[test]
 fn a_damaged_catalog_is_rebuilt() {
-    let (day, names) = (86_400, |files: &[PathBuf]| files.len());
+    let day = 86_400;
+    let names = |files: &[PathBuf]| files.len();
     let installation = Installation::new();
     installation.with(async |tool: Tool| {
         add(&tool, segment(1, 0..10, &[], &[]), false).await?;
         add(&tool, segment(2, 10..20, &[], &[]), true).await?;
         add(&tool, segment(3, day..day + 10, &[], &[]), false).await?;
         put(&tool, &segment(4, 0..10, &[1], &[])).await;
-        let (tenant, bytes) = ("t".parse().unwrap(), segment(4, 0..10, &[1], &[]));
+        let tenant = "t".parse().unwrap();
+        let bytes = segment(4, 0..10, &[1], &[]);
         let entry =
             entry_of(&Segment::open(&bytes, bytes.len() as u64).unwrap(), bytes.len() as u64).unwrap();
         let last = tool.env.clock.monotonic().plus(Duration::from_secs(60));
-        let (partition, id) = (entry.partition, tool.catalog.new_fact_id());
+        let partition = entry.partition;
+        let id = tool.catalog.new_fact_id();
         let inputs = vec![Input { id: SegmentId::from_u128(1), embedded_in: None }];
         tool.catalog.swap(&tenant, partition, id, vec![entry], inputs, last).await.map_err(|e| e.to_string())
     });
@@ -387,7 +394,8 @@ fn the_plan_of_retention_names_the_next_days() {
 fn backups_follow_edited_rules_and_restores_keep_newer_ones() {
     let installation = Installation::new();
     let root = installation.folder.path();
-    let (rule, target) = (root.join("data/t/rules/n/g"), root.join("backup"));
+    let rule = root.join("data/t/rules/n/g");
+    let target = root.join("backup");
     for folder in ["data/t/rules/n", "data/u/rules/n", "backup"] {
         fs::create_dir_all(root.join(folder)).unwrap();
     }

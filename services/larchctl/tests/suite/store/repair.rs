@@ -83,8 +83,8 @@ fn deleted_lines_stay_deleted() {
     installation.delete_the_middle();
     remove(&installation.segment_file(3));
     // Without the request, nobody can tell which lines of the inputs were deleted.
-    let (requests, aside) =
-        (installation.folder.path().join("data/t/deletes"), installation.folder.path().join("x"));
+    let requests = installation.folder.path().join("data/t/deletes");
+    let aside = installation.folder.path().join("x");
     fs::rename(&requests, &aside).unwrap();
     installation.expect(&["repair", "--backup", &backup], 1, "would give up 10 of 10 lines");
     fs::rename(&aside, &requests).unwrap();
@@ -227,7 +227,8 @@ fn a_lost_delete_request_can_be_sent_again() {
 fn an_interrupted_loss_needs_consent_again() {
     let installation = Installation::with_two_segments();
     installation.swap(&[1, 2], segment(3, 0..20, &[1, 2], &[]));
-    let (backup, swaps) = (installation.back_up(), installation.files("/data/t/cat/"));
+    let backup = installation.back_up();
+    let swaps = installation.files("/data/t/cat/");
     remove(&installation.segment_file(1));
     remove(&installation.segment_file(3));
     installation.expect(&["repair", "--accept-loss"], 0, "gave up 10 of 20 lines");

@@ -109,7 +109,8 @@ impl Reader {
         add(&self.counters.page_bytes, ranges.iter().map(|range| range.end - range.start).sum());
         add(&self.counters.pages_from_cache, fetched.from_cache);
         add(&self.counters.page_bytes_from_cache, fetched.bytes_from_cache);
-        let (mut bytes, mut checksums) = (fetched.pages.into_iter(), fetched.checksums.into_iter());
+        let mut bytes = fetched.pages.into_iter();
+        let mut checksums = fetched.checksums.into_iter();
         let of_chunk = |refs: Vec<PageRef>| -> Pages {
             refs.into_iter()
                 .map(|page| {

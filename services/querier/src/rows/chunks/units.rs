@@ -36,7 +36,8 @@ pub(crate) fn group_chunks(
     segments: Vec<PlannedSegment>,
     direction: Direction,
 ) -> Result<PlannedUnits, CallError> {
-    let (mut streams, mut units) = (Vec::with_capacity(segments.len()), Vec::new());
+    let mut streams = Vec::with_capacity(segments.len());
+    let mut units = Vec::new();
     for (number, segment) in segments.into_iter().enumerate() {
         check_format(&segment)?;
         let entry = Arc::new(segment.entry);
@@ -79,12 +80,14 @@ pub(crate) const fn is_unit_full(chunks: usize, bytes: u64) -> bool {
 
 impl Unit {
     fn new(segment: usize, place: Arc<ChunkPlace>, chunk: PlannedChunk, bytes: u64) -> Self {
-        let (first, last) = (chunk.first, chunk.last);
+        let first = chunk.first;
+        let last = chunk.last;
         Self { segment, chunks: vec![(place, chunk)], first, last, bytes }
     }
 
     fn add(&mut self, place: Arc<ChunkPlace>, chunk: PlannedChunk, bytes: u64) {
-        (self.first, self.last) = (self.first.min(chunk.first), self.last.max(chunk.last));
+        self.first = self.first.min(chunk.first);
+        self.last = self.last.max(chunk.last);
         self.bytes += bytes;
         self.chunks.push((place, chunk));
     }

@@ -120,12 +120,14 @@ async fn find_candidates(
     has_lines: bool,
     pages: Pages,
 ) -> Result<CandidateRows, CallError> {
-    let (inner, at) = (Arc::clone(reader), Arc::clone(place));
+    let inner = Arc::clone(reader);
+    let at = Arc::clone(place);
     let streams = chunk.streams.clone();
     let search = reader.cpu.run(move |_| {
         let chunk = at.directory.chunk(pages);
         let times = chunk.times()?;
-        let (mut rows, mut places) = (Vec::new(), Vec::new());
+        let mut rows = Vec::new();
+        let mut places = Vec::new();
         for run in &streams {
             for row in run.first_row..run.first_row.saturating_add(run.rows) {
                 let Some(time) = times.get(row as usize).copied() else { return Ok(None) };
@@ -163,7 +165,8 @@ fn filter_lines(
     let rows: Vec<u32> = places.iter().map(|place| place.row).collect();
     let picked = chunk.pick_lines(&rows, &mut decoder)?;
     // Lines of a page have at most 64 MiB, so offsets fit.
-    let (mut bytes, mut starts) = (Vec::new(), vec![0_u32]);
+    let mut bytes = Vec::new();
+    let mut starts = vec![0_u32];
     for (number, place) in places.iter_mut().enumerate() {
         place.line = number as u32;
         bytes.extend_from_slice(picked.get(number));

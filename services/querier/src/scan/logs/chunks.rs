@@ -35,7 +35,8 @@ impl LogChunks {
         for mut part in parts {
             part.set_contested(overlaps);
             for chunk in part.chunks {
-                let (reader, place) = (Arc::clone(&part.reader), chunk.place(&part.entry)?);
+                let reader = Arc::clone(&part.reader);
+                let place = chunk.place(&part.entry)?;
                 chunks.push(LogChunk {
                     reader,
                     place,
@@ -55,7 +56,8 @@ impl LogChunks {
 
     /// Returns up to `max` chunks that can still have a row of the result. Empty if no more chunk can.
     pub(super) fn next(&mut self, max: usize, query: &LogQuery) -> Vec<LogChunk> {
-        let (mut batch, mut bytes) = (Vec::with_capacity(max.min(self.0.len())), 0);
+        let mut batch = Vec::with_capacity(max.min(self.0.len()));
+        let mut bytes = 0;
         while batch.len() < max
             && bytes < MAX_BATCH_BYTES
             && let Some(chunk) = self.0.pop()

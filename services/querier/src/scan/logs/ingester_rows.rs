@@ -46,7 +46,8 @@ impl Evaluation for IngesterEntries {
         for row in rows.iter() {
             let time = row.timestamp().nanos();
             let (first, last) = self.spans.entry(row.stream).or_insert((time, time));
-            (*first, *last) = ((*first).min(time), (*last).max(time));
+            *first = (*first).min(time);
+            *last = (*last).max(time);
         }
         self.query.read_rows(rows.iter(), &mut self.entries)
     }

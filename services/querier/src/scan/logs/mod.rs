@@ -74,7 +74,8 @@ pub(crate) async fn scan_logs<R: Send + 'static>(
     }
     totals.fetch_ns = nanos(clock.monotonic().since(begun));
     let begun = clock.monotonic();
-    let (query, entries) = (Arc::clone(&scan.query), scan.threads.take_results());
+    let query = Arc::clone(&scan.query);
+    let entries = scan.threads.take_results();
     let merged =
         task.cpu.run(move |_| query.merge(entries).map(|all| (all.passed(), all.duplicates(), finish(all))));
     let (passed, duplicates, rows) = merged.await?.map_err(|error| to_call_error(&error))?;
@@ -120,7 +121,8 @@ impl Scan<'_> {
     async fn read_chunks(&self, mut chunks: LogChunks) -> Result<(), CallError> {
         let max_batch = MAX_BATCH.min(self.task.context.deps.chunks_ahead.max(1));
         let max_running = self.threads.count + PREFETCHED_BATCHES;
-        let (mut batch_size, mut parallel) = (1, 1);
+        let mut batch_size = 1;
+        let mut parallel = 1;
         let mut running = FuturesUnordered::new();
         loop {
             while running.len() < parallel {
@@ -172,7 +174,8 @@ impl Scan<'_> {
     /// Returns the chunks that need more columns.
     async fn process(&self, works: Vec<ChunkWork>) -> Result<Vec<ChunkWork>, CallError> {
         let (mut thread, permit) = self.threads.take().await?;
-        let (query, totals) = (Arc::clone(&self.query), Arc::clone(&self.chunk_totals));
+        let query = Arc::clone(&self.query);
+        let totals = Arc::clone(&self.chunk_totals);
         let step = self.task.scan(works.iter().map(ChunkWork::raw_bytes).sum(), move |stop| {
             let incomplete = process_chunks(works, &query, &mut thread, &totals, || stop.is_set());
             (thread, incomplete)

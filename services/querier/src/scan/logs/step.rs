@@ -44,7 +44,8 @@ pub(super) fn process_chunks(
         if is_stopped() {
             return Ok(Vec::new());
         }
-        let (reader, place) = (Arc::clone(&work.chunk.reader), Arc::clone(&work.chunk.place));
+        let reader = Arc::clone(&work.chunk.reader);
+        let place = Arc::clone(&work.chunk.place);
         let next = work.step(query, thread, totals);
         incomplete.extend(next.map_err(|failure| StepFailure { reader, place, failure })?);
     }

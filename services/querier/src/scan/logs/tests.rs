@@ -34,7 +34,8 @@ fn segment(labels: &Labels) -> (Bytes, SegmentEntry) {
         let row = Row { timestamp, line: b"a line", metadata: &[], level: None };
         builder.push(stream, &row, Some(RowStamp { stamp: PushStamp(1), index: second })).unwrap();
     }
-    let (id, uploader) = (SegmentId::from_u128(1), NodeId::from_u128(1));
+    let id = SegmentId::from_u128(1);
+    let uploader = NodeId::from_u128(1);
     let provenance = Provenance::fresh(id, uploader);
     let bytes: Bytes = builder.finish(provenance, Effort::Fresh).unwrap().bytes.into();
     let entry = SegmentEntry {
@@ -57,7 +58,8 @@ fn segment(labels: &Labels) -> (Bytes, SegmentEntry) {
 }
 
 fn reader(totals: &SegmentTotals) -> Arc<Reader> {
-    let (env, registry) = (Env::system(), Registry::default());
+    let env = Env::system();
+    let registry = Registry::default();
     let store = Store::new(Backing::memory(), StoreOptions::default(), env.clone(), &registry);
     let catalog = Catalog::new(store, env.clone(), &registry);
     let segments = Segments::new(catalog, &ChunkStoreSettings::default(), &registry);
@@ -83,7 +85,8 @@ fn works(count: usize, query: &LogQuery, totals: &SegmentTotals) -> Vec<ChunkWor
     let labels: Labels = r#"{app="a"}"#.parse().unwrap();
     let (bytes, entry) = segment(&labels);
     let opened = Segment::open(&bytes, bytes.len() as u64).unwrap();
-    let (reader, entry) = (reader(totals), Arc::new(entry));
+    let reader = reader(totals);
+    let entry = Arc::new(entry);
     let stored = StreamLabels::new("t".parse().unwrap(), labels.canonical(), None);
     let known = KnownStream { place: 0, id: StreamId::of(&labels), stored };
     let pages: Vec<(PageRef, Bytes)> = opened
@@ -106,7 +109,8 @@ fn works(count: usize, query: &LogQuery, totals: &SegmentTotals) -> Vec<ChunkWor
             rows: ROWS,
             contested: None,
         }];
-        let (start, end) = (Timestamp::EPOCH, Timestamp::from_secs(1000));
+        let start = Timestamp::EPOCH;
+        let end = Timestamp::from_secs(1000);
         let chunk = LogChunk {
             reader: Arc::clone(&reader),
             place: Arc::new(ChunkPlace { entry: Arc::clone(&entry), directory }),

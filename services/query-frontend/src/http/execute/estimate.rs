@@ -52,7 +52,8 @@ impl Execution<'_> {
         needles: Vec<NeedleGroup>,
         range: Range,
     ) -> Result<u64, ReadError> {
-        let (sizes, limits) = (&self.frontend.sizes, &self.limits);
+        let sizes = &self.frontend.sizes;
+        let limits = &self.limits;
         let key = sizes.key(tenants, &any_of, &needles);
         // A remembered size may split a query, but limits need the current one.
         if let Some(bytes) = sizes.get(key, range, self.started)
@@ -89,7 +90,8 @@ impl Execution<'_> {
         if limit == 0 || bytes <= limit {
             return Ok(());
         }
-        let (requested, limit) = (ByteSize::bytes(bytes), ByteSize::bytes(limit));
+        let requested = ByteSize::bytes(bytes);
+        let limit = ByteSize::bytes(limit);
         if !extent.has_shards {
             Err(LimitError::UnshardableBytes { requested, limit })
         } else if shards > 1 {

@@ -22,7 +22,9 @@ impl Execution<'_> {
         self.check_enabled()?;
         let question = Question::Fields { query, names: params.names.clone() };
         let template = self.piece_template(tenants, 0);
-        let (mut pieces, mut counts, mut of_selection) = (self.new_pieces(), PieceCounts::default(), 0);
+        let mut pieces = self.new_pieces();
+        let mut counts = PieceCounts::default();
+        let mut of_selection = 0;
         for (bounds, is_selection) in [(Some(params.bounds), true), (params.baseline, false)] {
             let Some(bounds) = bounds else { continue };
             let Some(Bounds { start, end }) = self.clamp(bounds)? else { continue };

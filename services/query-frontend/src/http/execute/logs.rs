@@ -85,7 +85,8 @@ impl Execution<'_> {
         let template = self.piece_template(query.tenants.clone(), 0);
         let mut missing = query.limit;
         let mut last_shown = None;
-        let (mut all, mut counts) = (Vec::new(), PieceCounts::default());
+        let mut all = Vec::new();
+        let mut counts = PieceCounts::default();
         for (number, range) in ranges.iter().enumerate() {
             let Some(range) = skip_interval(*range, last_shown, &query) else { continue };
             // The interval applies to rows of all streams, so shards cannot apply it separately.
@@ -151,7 +152,8 @@ fn build_log_pieces(
     shards: u32,
 ) -> impl Iterator<Item = Piece> {
     let LogQuery { direction, interval, page, .. } = *query;
-    let (query, limit) = (query.text.clone(), u64::from(limit));
+    let query = query.text.clone();
+    let limit = u64::from(limit);
     let question = match page {
         Some(page) => Question::Page(PageQuestion { query, direction, limit, page }),
         None => Question::Logs { query, direction, limit, interval },

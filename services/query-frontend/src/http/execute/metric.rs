@@ -99,7 +99,8 @@ impl Execution<'_> {
     }
 
     fn plan_split(&self, query: &MetricQuery, extent: &Extent) -> SplitPlan {
-        let (first, last) = (query.steps.start(), query.steps.end());
+        let first = query.steps.start();
+        let last = query.steps.end();
         let longest = reach(&query.expr).map_or(Span::ZERO, |reach| reach.longest_range);
         if query.steps.is_instant() {
             let interval = self.limits.instant_interval;
@@ -170,9 +171,10 @@ impl Execution<'_> {
                 MetricAnswer::Matrix(join::matrix(&mut results, &origins, step))
             });
         }
-        let (now, plan) = (self.request.now, plan.clone());
-        let (pool, tenant) =
-            (Arc::clone(&self.frontend.merges), paying_tenant(&self.request.access.tenants).clone());
+        let now = self.request.now;
+        let plan = plan.clone();
+        let pool = Arc::clone(&self.frontend.merges);
+        let tenant = paying_tenant(&self.request.access.tenants).clone();
         // Merging thousands of steps of hundreds of series would delay other requests.
         let join = move |stop: &StopFlag| {
             // The same expression always gives the same split.
@@ -190,8 +192,8 @@ impl Execution<'_> {
     async fn evaluate_without_rows(&self, query: MetricQuery) -> Result<MetricAnswer, ReadError> {
         let limits = EvalLimits { max_series: usize::MAX, max_range: None, max_memory: CONSTANT_MEMORY };
         let now = self.request.now;
-        let (pool, tenant) =
-            (Arc::clone(&self.frontend.merges), paying_tenant(&self.request.access.tenants).clone());
+        let pool = Arc::clone(&self.frontend.merges);
+        let tenant = paying_tenant(&self.request.access.tenants).clone();
         let evaluate = move |stop: &StopFlag| {
             let budget = QueryBudget::of_tenant(CONSTANT_MEMORY, &pool, &tenant, stop.clone());
             let evaluation = MetricEvaluation::new(&query.expr, query.steps, now, &limits)?;

@@ -86,7 +86,8 @@ impl Execution<'_> {
         let Some(bounds) = scan.bounds else { return Ok(None) };
         let estimate =
             |range| self.estimate_bytes(&scan.template.tenants, vec![selector.clone()], Vec::new(), range);
-        let (mut start, mut end) = (bounds.start, bounds.end);
+        let mut start = bounds.start;
+        let mut end = bounds.end;
         let mut bytes = estimate((start, end)).await?;
         for _ in 0..MAX_HALVINGS {
             if bytes <= SAMPLE_BYTES {
@@ -104,7 +105,8 @@ impl Execution<'_> {
 
 /// `None` if a field has the name.
 fn warning(name: &str, fields: &[FieldSummary]) -> Option<String> {
-    let (label, mut known) = (normalized_name(name).unwrap_or_default(), BTreeSet::new());
+    let label = normalized_name(name).unwrap_or_default();
+    let mut known = BTreeSet::new();
     for field in fields {
         if field.name == label && field.sources.iter().any(|source| source != "json") {
             return None;

@@ -54,8 +54,8 @@ impl Slices {
 
     /// Takes the sizes of the results of a wave.
     pub(super) fn adapt(&mut self, sizes: &[u64]) {
-        let (largest, total) =
-            (sizes.iter().max().map_or(0, |size| *size as usize), sizes.iter().sum::<u64>() as usize);
+        let largest = sizes.iter().max().map_or(0, |size| *size as usize);
+        let total = sizes.iter().sum::<u64>() as usize;
         if largest < MAX_PIECE_BYTES / 4 {
             self.length = Span::from_nanos(self.length.nanos().saturating_mul(2)).min(self.max_length);
         }
@@ -123,7 +123,8 @@ mod tests {
     /// Reads rows at these times. A piece fails with more than four, and with `has_limit` it is cut after two.
     fn read_all(times: &[i64], is_backward: bool, has_limit: bool) -> Vec<i64> {
         let whole = Slice { range: (Timestamp::EPOCH, Timestamp::from_nanos(1 << 40)), shard: None };
-        let (length, max_length) = (Span::from_nanos(1 << 30), whole.length());
+        let length = Span::from_nanos(1 << 30);
+        let max_length = whole.length();
         let mut slices =
             Slices { pending: [whole].into(), is_backward, length, max_length, width: 1, max_width: 8 };
         let mut read = Vec::new();

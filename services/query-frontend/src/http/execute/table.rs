@@ -70,10 +70,8 @@ impl Execution<'_> {
         while scan.ready.is_empty() && !scan.slices.pending.is_empty() {
             scan.memory = None;
             self.check_bytes(self.record.usage.scanned.load(Ordering::Relaxed))?;
-            let (wave, memory) = (
-                scan.slices.next_wave(),
-                self.frontend.new_budget(paying_tenant(&self.request.access.tenants)),
-            );
+            let wave = scan.slices.next_wave();
+            let memory = self.frontend.new_budget(paying_tenant(&self.request.access.tenants));
             match self.run_wave(scan, &wave, &memory).await {
                 Ok(results) => {
                     self.add_statistics(&results);
@@ -103,7 +101,9 @@ impl Execution<'_> {
         let selection = table_selection(&question, &parse_filter(&question.filter)?);
         let expr = Expr::Log(selection.clone());
         check_query(&expr, &question.filter, &self.limits, &self.request.tags)?;
-        let (bounds, mut bytes, mut slices) = (bounds.filter(|_| !tenants.is_empty()), 0, Slices::default());
+        let bounds = bounds.filter(|_| !tenants.is_empty());
+        let mut bytes = 0;
+        let mut slices = Slices::default();
         if let Some(Bounds { start, end }) = bounds {
             // Without conditions, the first rows are probably the result.
             let is_short =
@@ -116,7 +116,8 @@ impl Execution<'_> {
             bytes = extent.map_or(0, |extent| extent.bytes);
             slices = self.first_slices(question.order(), Bounds { start, end }, extent)?;
         }
-        let (template, names) = (self.piece_template(tenants, 0), scan.names);
+        let template = self.piece_template(tenants, 0);
+        let names = scan.names;
         let (found, ready, memory) = Default::default();
         Ok(TableScan { bounds, bytes, question, names, selection, template, found, slices, ready, memory })
     }
@@ -141,8 +142,9 @@ impl Execution<'_> {
         bounds: Bounds,
         extent: Option<Extent>,
     ) -> Result<Slices, LimitError> {
-        let (range, whole, interval) =
-            ((bounds.start, bounds.end), bounds.length(), self.limits.split_interval);
+        let range = (bounds.start, bounds.end);
+        let whole = bounds.length();
+        let interval = self.limits.split_interval;
         let max_width = self.limits.parallelism as usize;
         let is_backward = order == TimeOrder::NewestFirst;
         let pending = [Slice { range, shard: None }].into();
@@ -157,9 +159,11 @@ impl Execution<'_> {
         self.check_pieces(&extent, ranges.len(), shards)?;
         if order == TimeOrder::Unspecified {
             let of_range = |range| list_shards(shards).into_iter().map(move |shard| Slice { range, shard });
-            (slices.pending, slices.width) = (ranges.into_iter().flat_map(of_range).collect(), max_width);
+            slices.pending = ranges.into_iter().flat_map(of_range).collect();
+            slices.width = max_width;
         } else if extent.bytes > SMALL_SCAN_BYTES && !interval.is_zero() {
-            (slices.length, slices.max_length) = (interval, if length.is_zero() { whole } else { length });
+            slices.length = interval;
+            slices.max_length = if length.is_zero() { whole } else { length };
         }
         Ok(slices)
     }
