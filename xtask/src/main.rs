@@ -21,6 +21,7 @@ mod panels;
 mod peers;
 mod repository;
 mod rust_text;
+mod schemathesis;
 #[cfg(test)]
 mod scratch;
 mod soak;
@@ -141,6 +142,7 @@ fn run(args: &[String]) -> Result<bool, Failure> {
             let root = find_root()?;
             Ok(peers::run(&root)?
                 && mcp::run(&root)?
+                && schemathesis::run(&root)?
                 && oidc::run(&root)?
                 && oidc::run_keycloak(&root, rest)?
                 && clients::run(&root, rest)?

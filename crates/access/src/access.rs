@@ -7,6 +7,7 @@ use axum::Router;
 use futures_util::future::{BoxFuture, join};
 use http::Method;
 use larch_role::Host;
+use larch_routes::find;
 use larch_runtime::{FileWatch, Guard, Module, Routes, Scope, StartError, StopPhase, spawn_job};
 use larch_telemetry::Spec;
 use larch_types::TenantId;
@@ -22,7 +23,6 @@ use crate::guard::{Gatekeeper, refuse_remote_operations, route_of};
 use crate::login::{KeyLogins, Login};
 use crate::oidc::Provider;
 use crate::password::PasswordChecker;
-use crate::routes::requirement;
 use crate::settings::AccessSettings;
 use crate::stored::StoredCredentials;
 use crate::sweep::{SWEEP_EVERY, Sweep};
@@ -76,9 +76,9 @@ impl Access {
     /// Puts the guard in front of the routes of a port. Fails if one of them has no role.
     pub fn protect(&self, routes: Routes) -> Result<Routes, StartError> {
         let paths = routes.paths();
-        if let Some(path) = paths.iter().find(|path| requirement(path, &Method::GET).is_none()) {
+        if let Some(path) = paths.iter().find(|path| find(path, &Method::GET).is_none()) {
             return Err(StartError::new(format!(
-                "the route {path} has no role in crates/access/src/routes.rs"
+                "the route {path} has no role: declare it in crates/routes"
             )));
         }
         debug!(routes = paths.join(" "), "each route has a role");

@@ -4,17 +4,17 @@ use std::sync::Arc;
 
 use axum::extract::{DefaultBodyLimit, Path, State};
 use axum::response::Response;
-use axum::routing::{delete, get};
 use axum::{Extension, Router};
 use bytes::Bytes;
 use futures_util::{StreamExt, stream};
 use http::StatusCode;
 use http::header::{CACHE_CONTROL, HeaderValue};
 use larch_api::Denial;
-use larch_runtime::{json, plain};
+use larch_routes::keys::{
+    CREATE_KEY, IssuedKey, KeyList, LIST_KEYS, ListedKey, NewGrant, NewKey, REVOKE_KEY,
+};
+use larch_runtime::{Handlers, plain, success};
 use larch_types::{ByteSize, ErrorKind, with_causes};
-use serde::Deserialize;
-use serde_json::{Value, json};
 
 use crate::audit::Note;
 use crate::grant::{EMPTY_SELECTORS, GrantText};
@@ -29,16 +29,6 @@ pub(crate) const ACCESS_IS_OFF: &str = "access control is off: write a file with
 /// Records that a listing reads at once.
 const PARALLEL_READS: usize = 32;
 
-/// The body of a request for a new key.
-#[derive(Default, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-struct NewKey {
-    name: String,
-    grants: Vec<GrantText>,
-    expires: Option<String>,
-    daily_scanned_bytes: Option<ByteSize>,
-}
-
 type Keeper = State<Arc<Gatekeeper>>;
 type Caller = Extension<Arc<Principal>>;
 
@@ -50,30 +40,38 @@ pub(crate) fn routes(keeper: Arc<Gatekeeper>) -> Router {
     };
     let revoke =
         async move |State(keeper): Keeper, Path(id): Path<String>| answer(revoke(&keeper, &id).await);
-    Router::new()
-        .route("/larch/api/v1/keys", get(list).post(create))
-        .route("/larch/api/v1/keys/{id}", delete(revoke))
+    Handlers::new(keeper)
+        .add(&LIST_KEYS, list)
+        .add(&CREATE_KEY, create)
+        .add(&REVOKE_KEY, revoke)
+        .into_router()
         // A record is longer than its request.
         .layer(DefaultBodyLimit::max(MAX_RECORD_BYTES / 2))
-        .with_state(keeper)
 }
 
 /// The same paths while access control is off.
 pub(crate) fn routes_without_access() -> Router {
     let explain = async || plain(StatusCode::NOT_FOUND, ACCESS_IS_OFF);
-    Router::new()
-        .route("/larch/api/v1/keys", get(explain).post(explain))
-        .route("/larch/api/v1/keys/{id}", delete(explain))
+    Handlers::new(())
+        .add(&LIST_KEYS, explain)
+        .add(&CREATE_KEY, explain)
+        .add(&REVOKE_KEY, explain)
+        .into_router()
 }
 
 async fn create(keeper: &Gatekeeper, caller: &Principal, body: &[u8]) -> Result<Response, Denial> {
     let invalid = |reason: String| Denial::new(ErrorKind::Invalid, format!("invalid key: {reason}"));
     let NewKey { name, grants, expires, daily_scanned_bytes } =
         serde_json::from_slice(body).map_err(|error| invalid(error.to_string()))?;
-    let written: Value = serde_json::from_slice(body).unwrap_or_default();
-    if written["grants"].as_array().into_iter().flatten().any(|grant| grant["selectors"] == json!([])) {
+    if grants.iter().any(|grant| grant.selectors.as_ref().is_some_and(Vec::is_empty)) {
         return Err(invalid(EMPTY_SELECTORS.to_owned()));
     }
+    let to_text = |NewGrant { tenants, roles, selectors }| GrantText {
+        tenants,
+        roles,
+        selectors: selectors.unwrap_or_default(),
+    };
+    let grants = grants.into_iter().map(to_text).collect();
     let env = &keeper.authenticator.env;
     let (text, drawn) = KeyRecord::draw(&env.random);
     let creator = Some(caller.name.clone());
@@ -85,10 +83,9 @@ async fn create(keeper: &Gatekeeper, caller: &Principal, body: &[u8]) -> Result<
     }
     keeper.authenticator.stored.create(&key).await.map_err(|error| failed("store the key", &error))?;
 
-    let mut answer = describe(&key.record, "store", false);
+    let issued = IssuedKey { listed: describe(&key.record, "store", false), key: text };
     let note = Note(format!("created key {}", key.id));
-    answer["key"] = text.into();
-    let mut response = json(StatusCode::CREATED, &answer);
+    let mut response = success(&CREATE_KEY, &issued);
     response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
     response.extensions_mut().insert(note);
     Ok(response)
@@ -119,7 +116,7 @@ async fn list(keeper: &Gatekeeper) -> Result<Response, Denial> {
         };
         keys.push(describe(&record, "store", is_revoked(id)));
     }
-    Ok(json(StatusCode::OK, &json!({"keys": keys})))
+    Ok(success(&LIST_KEYS, &KeyList { keys }))
 }
 
 async fn revoke(keeper: &Gatekeeper, id: &str) -> Result<Response, Denial> {
@@ -142,18 +139,18 @@ async fn revoke(keeper: &Gatekeeper, id: &str) -> Result<Response, Denial> {
 }
 
 /// A record without its hash.
-fn describe(record: &KeyRecord, source: &str, is_revoked: bool) -> Value {
-    json!({
-        "id": record.id,
-        "name": record.name,
-        "source": source,
-        "grants": record.grants,
-        "creator": record.creator,
-        "created": record.created,
-        "expires": record.expires,
-        "daily_scanned_bytes": record.daily_scanned_bytes.map(ByteSize::as_u64),
-        "revoked": is_revoked,
-    })
+fn describe(record: &KeyRecord, source: &str, is_revoked: bool) -> ListedKey {
+    ListedKey {
+        id: record.id.clone(),
+        name: record.name.clone(),
+        source: source.to_owned(),
+        grants: record.grants.clone(),
+        creator: record.creator.clone(),
+        created: record.created.clone(),
+        expires: record.expires.clone(),
+        daily_scanned_bytes: record.daily_scanned_bytes.map(ByteSize::as_u64),
+        revoked: is_revoked,
+    }
 }
 
 fn failed(task: &str, error: &StoredError) -> Denial {

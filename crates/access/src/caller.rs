@@ -4,14 +4,14 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use axum::response::Response;
-use axum::routing::{get, post};
 use axum::{Extension, Router};
 use http::{Extensions, HeaderMap, StatusCode};
 use larch_api::{ORG_ID, Tenancy};
 use larch_role::Host;
-use larch_runtime::{json, plain};
+use larch_routes::keys::{Caller, ReadableTenants, TENANTS, WHOAMI};
+use larch_routes::login::{LOG_IN, LOG_OUT, LOGIN_METHODS, LoginMethods};
+use larch_runtime::{Handlers, plain, success};
 use larch_types::{ByteSize, TenantId, TenantSet};
-use serde_json::{Value, json};
 
 use crate::api::ACCESS_IS_OFF;
 use crate::grant::{AccessRole, GrantText, GrantedTenants, tenants_with};
@@ -28,7 +28,7 @@ pub(crate) struct CallerApi {
 }
 
 type Api = State<Arc<CallerApi>>;
-type Caller = Option<Extension<Arc<Principal>>>;
+type Holder = Option<Extension<Arc<Principal>>>;
 
 impl CallerApi {
     pub(crate) fn new(host: Host, keeper: Option<Arc<Gatekeeper>>) -> Self {
@@ -36,12 +36,13 @@ impl CallerApi {
     }
 
     pub(crate) fn routes(self) -> Router {
-        Router::new()
-            .route("/larch/api/v1/whoami", get(whoami))
-            .route("/larch/api/v1/tenants", get(tenants))
-            .route("/larch/api/v1/login", get(login_methods).post(log_in))
-            .route("/logout", post(log_out))
-            .with_state(Arc::new(self))
+        Handlers::new(Arc::new(self))
+            .add(&WHOAMI, whoami)
+            .add(&TENANTS, tenants)
+            .add(&LOGIN_METHODS, login_methods)
+            .add(&LOG_IN, log_in)
+            .add(&LOG_OUT, log_out)
+            .into_router()
     }
 
     async fn all_tenants(&self) -> TenantList {
@@ -49,60 +50,57 @@ impl CallerApi {
     }
 }
 
-async fn whoami(State(api): Api, caller: Caller, headers: HeaderMap) -> Response {
+async fn whoami(State(api): Api, caller: Holder, headers: HeaderMap) -> Response {
     match (&api.keeper, caller) {
-        (Some(keeper), Some(caller)) => json(StatusCode::OK, &describe(keeper, &caller).await),
-        _ => json(StatusCode::OK, &describe_anonymous(&api.host.tenancy, &headers)),
+        (Some(keeper), Some(caller)) => success(&WHOAMI, &describe(keeper, &caller).await),
+        _ => success(&WHOAMI, &describe_anonymous(&api.host.tenancy, &headers)),
     }
 }
 
-async fn describe(keeper: &Gatekeeper, caller: &Principal) -> Value {
-    let grants: Vec<&GrantText> = caller.grants.iter().map(|grant| &grant.text).collect();
-    let mut answer = json!({
-        "access_control": true,
-        "multi_tenant": true,
-        "default_tenant": keeper.default_tenant(caller, AccessRole::Read).ok().map(TenantId::as_str),
-        "name": caller.name,
-        "credential": caller.identity.kind(),
-        "id": caller.identity.id(),
-        "expires": caller.expires.map(|time| time.to_string()),
-        "can_log_out": caller.identity.login().is_some(),
-        "grants": grants,
-        "daily_scanned_bytes": caller.daily_scanned_bytes.map(ByteSize::as_u64),
-    });
+async fn describe(keeper: &Gatekeeper, caller: &Principal) -> Caller {
+    let mut answer = Caller {
+        access_control: true,
+        multi_tenant: true,
+        default_tenant: keeper.default_tenant(caller, AccessRole::Read).ok().map(TenantId::to_string),
+        name: caller.name.clone(),
+        credential: caller.identity.kind().to_owned(),
+        id: caller.identity.id(),
+        expires: caller.expires.map(|time| time.to_string()),
+        can_log_out: caller.identity.login().is_some(),
+        grants: caller.grants.iter().map(|grant| grant.text.clone()).collect(),
+        daily_scanned_bytes: caller.daily_scanned_bytes.map(ByteSize::as_u64),
+        ..Caller::default()
+    };
     match caller.identity.holder() {
         // Scanned bytes depend on hidden streams.
         Identity::Key(id)
             if caller.daily_scanned_bytes.is_some()
-                && grants.iter().all(|grant| grant.selectors.is_empty()) =>
+                && answer.grants.iter().all(|grant| grant.selectors.is_empty()) =>
         {
-            answer["scanned_bytes_today"] = keeper.budgets.account(*id).await.scanned().into();
+            answer.scanned_bytes_today = Some(keeper.budgets.account(*id).await.scanned());
         }
-        Identity::Person(person) => answer["groups"] = json!(person.groups),
+        Identity::Person(person) => answer.groups = Some(person.groups.clone()),
         _ => {}
     }
     answer
 }
 
-fn describe_anonymous(tenancy: &Tenancy, headers: &HeaderMap) -> Value {
+fn describe_anonymous(tenancy: &Tenancy, headers: &HeaderMap) -> Caller {
     // A proxy may set the header for its clients.
     let named = tenancy.single_read_access(headers, &Extensions::new()).ok();
-    let roles = ["read", "write", "rules", "delete", "monitor", "admin"];
-    json!({
-        "access_control": false,
-        "multi_tenant": *tenancy == Tenancy::Header,
-        "default_tenant": named.map(|access| access.tenant.to_string()),
-        "name": "anonymous",
-        "credential": "none",
-        "id": "",
-        "expires": null,
-        "can_log_out": false,
-        "grants": [{"tenants": ["*"], "roles": roles, "selectors": []}],
-        "daily_scanned_bytes": null,
-    })
+    let grant =
+        GrantText { tenants: vec!["*".to_owned()], roles: AccessRole::ALL.into(), selectors: Vec::new() };
+    Caller {
+        multi_tenant: *tenancy == Tenancy::Header,
+        default_tenant: named.map(|access| access.tenant.to_string()),
+        name: "anonymous".to_owned(),
+        credential: "none".to_owned(),
+        grants: vec![grant],
+        ..Caller::default()
+    }
 }
 
-async fn tenants(State(api): Api, caller: Caller, headers: HeaderMap) -> Response {
+async fn tenants(State(api): Api, caller: Holder, headers: HeaderMap) -> Response {
     let is_named = headers.get(ORG_ID).is_some_and(|header| !header.is_empty());
     let list = match (&api.keeper, caller, &api.host.tenancy) {
         (Some(keeper), Some(caller), _) => readable_tenants(&api, keeper, &caller).await,
@@ -114,8 +112,8 @@ async fn tenants(State(api): Api, caller: Caller, headers: HeaderMap) -> Respons
         }
         _ => TenantList::default(),
     };
-    let names: Vec<&str> = list.tenants.iter().map(TenantId::as_str).collect();
-    json(StatusCode::OK, &json!({"tenants": names, "any": list.is_open, "warnings": list.warnings}))
+    let tenants = list.tenants.iter().map(TenantId::to_string).collect();
+    success(&TENANTS, &ReadableTenants { tenants, any: list.is_open, warnings: list.warnings })
 }
 
 fn named_tenants(headers: &HeaderMap) -> TenantList {
@@ -144,10 +142,10 @@ async fn login_methods(State(api): Api) -> Response {
         methods.extend((!keeper.authenticator.file.load().users.is_empty()).then_some("password"));
         methods.extend(keeper.authenticator.login.is_some().then_some("oidc"));
     }
-    json(StatusCode::OK, &json!({"methods": methods}))
+    success(&LOGIN_METHODS, &LoginMethods { methods })
 }
 
-async fn log_in(State(api): Api, caller: Caller, headers: HeaderMap) -> Response {
+async fn log_in(State(api): Api, caller: Holder, headers: HeaderMap) -> Response {
     let (Some(keeper), Some(caller)) = (&api.keeper, caller) else {
         return plain(StatusCode::NOT_FOUND, ACCESS_IS_OFF);
     };

@@ -5,7 +5,9 @@ use std::fmt;
 use larch_logql::{check_matcher_regexes, parse_any_selector};
 use larch_proto::{AccessPolicy, Selector};
 use larch_types::{TenantId, quoted};
-use serde::{Deserialize, Serialize};
+
+pub(crate) use larch_routes::AccessRole;
+pub(crate) use larch_routes::keys::GrantText;
 
 /// In place of a tenant: all tenants.
 const ALL_TENANTS: &str = "*";
@@ -17,28 +19,6 @@ pub(crate) const EMPTY_SELECTORS: &str = "selectors is empty; add one, or leave 
 
 /// Each piece of a query carries all selectors of its caller.
 const MAX_SELECTORS: usize = 100;
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub(crate) enum AccessRole {
-    Read,
-    Write,
-    Rules,
-    Delete,
-    /// Metrics and status pages.
-    Monitor,
-    /// Keys, configuration and operations. Includes `Monitor`.
-    Admin,
-}
-
-/// A grant as the access file, a stored key and the API write it.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub(crate) struct GrantText {
-    pub(crate) tenants: Vec<String>,
-    pub(crate) roles: Vec<AccessRole>,
-    pub(crate) selectors: Vec<String>,
-}
 
 /// A validated grant.
 #[derive(Debug, Clone, PartialEq)]
@@ -56,25 +36,6 @@ pub(crate) struct Grant {
 pub(crate) enum Holder {
     Person,
     Other,
-}
-
-impl AccessRole {
-    fn is_for_cluster(self) -> bool {
-        matches!(self, Self::Monitor | Self::Admin)
-    }
-}
-
-impl fmt::Display for AccessRole {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Read => "read",
-            Self::Write => "write",
-            Self::Rules => "rules",
-            Self::Delete => "delete",
-            Self::Monitor => "monitor",
-            Self::Admin => "admin",
-        })
-    }
 }
 
 /// Validates the grants of one holder.

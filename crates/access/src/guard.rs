@@ -12,6 +12,8 @@ use http::request::Parts;
 use http::{HeaderMap, HeaderValue, Method, StatusCode};
 use larch_api::{Authority, Denial, ORG_ID, SharedAuthority, name_tenant_from_url};
 use larch_proto::AccessPolicy;
+use larch_routes::operations::{HOME, READY};
+use larch_routes::{Effect, Need, Protocol, Route, find};
 use larch_runtime::{mark_authenticated, plain};
 use larch_telemetry::{Counter, Family};
 use larch_types::{ByteSize, ErrorKind, TenantId, TenantSet, quoted};
@@ -22,7 +24,6 @@ use crate::budget::{Account, Budgets};
 use crate::forwarding::{Voucher, take_identity};
 use crate::grant::{AccessRole, GrantedTenants, policy_of, tenants_with};
 use crate::principal::{Identity, Principal};
-use crate::routes::{Effect, GRPC_ROUTES, Need, requirement, scans};
 
 /// Decides about each request while access control is on.
 pub(crate) struct Gatekeeper {
@@ -59,8 +60,7 @@ pub fn route_of(request: &Request, prefix: &str) -> String {
 
 /// The middleware while access control is off.
 pub(crate) async fn refuse_remote_operations(route: &str, request: Request, next: Next) -> Response {
-    let is_operation =
-        requirement(route, request.method()).is_some_and(|found| found.effect == Effect::Operation);
+    let is_operation = find(route, request.method()).is_some_and(|found| found.effect == Effect::Operation);
     let peer = request.extensions().get::<ConnectInfo<SocketAddr>>();
     if is_operation && !peer.is_some_and(|peer| peer.0.ip().to_canonical().is_loopback()) {
         let text = "this call changes the process, so it must come from its own machine: connect to 127.0.0.1, set \
@@ -72,18 +72,18 @@ pub(crate) async fn refuse_remote_operations(route: &str, request: Request, next
 
 impl Gatekeeper {
     pub(crate) async fn guard(&self, route: &str, request: Request, next: Next) -> Response {
-        let Some(required) = requirement(route, request.method()) else {
+        let Some(required) = find(route, request.method()) else {
             return plain(StatusCode::FORBIDDEN, "no role grants this route\n");
         };
-        if route == "/ready" {
+        if route == READY.path {
             return Box::pin(self.ready(request, next)).await;
         }
         // The home page only sends browsers on to the web interface, which has its own login.
-        if required.need == Need::Nothing || (route == "/" && wants_page(request.headers())) {
+        if required.need == Need::Nothing || (route == HOME.path && wants_page(request.headers())) {
             return next.run(request).await;
         }
         let (mut head, body) = request.into_parts();
-        if route.ends_with("/tail") {
+        if required.protocol == Protocol::Websocket {
             name_tenant_from_url(&mut head.headers, head.uri.query());
         }
         let authenticator = &self.authenticator;
@@ -100,7 +100,7 @@ impl Gatekeeper {
         if let Err(denial) = check_cookie(&principal, &head.method, required.effect) {
             return self.deny(&call, &head, &denial);
         }
-        let authority = match self.authorize(&mut head, route, &principal, required.need).await {
+        let authority = match self.authorize(&mut head, required, &principal).await {
             Ok(authority) => Arc::new(authority),
             Err(denial) if denial.kind == ErrorKind::TooMany => {
                 // Clients must not try again before the daily budget is renewed.
@@ -153,10 +153,10 @@ impl Gatekeeper {
     async fn authorize(
         &self,
         head: &mut Parts,
-        route: &str,
+        route: &Route,
         principal: &Arc<Principal>,
-        need: Need,
     ) -> Result<CallerAuthority, Denial> {
+        let need = route.need;
         if head.extensions.get::<ForeignPage>().is_some() {
             check_public_key(principal)?;
         }
@@ -179,8 +179,7 @@ impl Gatekeeper {
             }
         }
         if let (Identity::Key(id), Some(limit)) = (principal.identity.holder(), principal.daily_scanned_bytes)
-            && need == Need::Tenant(AccessRole::Read)
-            && scans(route)
+            && route.scans
         {
             authority.budget = Some((self.budgets.account(*id).await, limit));
             authority.charge(0)?;
@@ -222,7 +221,7 @@ impl Gatekeeper {
     fn deny(&self, call: &Call<'_>, head: &Parts, denial: &Denial) -> Response {
         self.denials.with([denial.kind.name()]).inc();
         self.audit.record_denial(call, head, denial);
-        if GRPC_ROUTES.contains(&call.route) {
+        if find(call.route, &head.method).is_some_and(|route| route.protocol == Protocol::Grpc) {
             return grpc_refusal(denial);
         }
         if denial.kind == ErrorKind::Unauthenticated

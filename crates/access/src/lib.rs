@@ -24,7 +24,6 @@ mod login;
 mod oidc;
 mod password;
 mod principal;
-mod routes;
 mod secrets;
 mod settings;
 mod stored;

@@ -1,11 +1,12 @@
 //! Fuzzing of request parameters.
 
 use http::{HeaderMap, HeaderValue};
+use larch_routes::{ParameterKind, all_routes};
 use larch_types::{Span, Timestamp};
 
 use crate::{
-    Bounds, ContextRequest, DetectedFieldsRequest, EncodingFlags, FieldsRequest, Form, InstantRequest,
-    PatternsRequest, QueryTags, RangeRequest, RowsRequest, SelectorRequest, SeriesRequest, VolumeRequest,
+    Bounds, ContextRequest, DetectedFieldsRequest, EncodingFlags, Form, InstantRequest, PatternsRequest,
+    QueryTags, RangeRequest, RowsRequest, SelectorRequest, SeriesRequest, VolumeRequest,
 };
 
 /// Parses the bytes as parameters of all endpoints, and as headers.
@@ -44,7 +45,12 @@ fn read_all(form: &Form, now: Timestamp) {
         Ok(asked) => assert!(is_ordered(asked.bounds) && asked.limit > 0 && asked.step > Span::ZERO),
         Err(error) => errors.push(error),
     }
-    errors.extend(FieldsRequest::read(form, now).err());
+    for parameter in all_routes().flat_map(|route| route.parameters) {
+        errors.extend(match parameter.kind {
+            ParameterKind::Count(count) => form.count(parameter.name, count).err(),
+            _ => form.time(parameter.name).err(),
+        });
+    }
     errors.extend(RowsRequest::read(form, now).err());
     errors.extend(ContextRequest::read(form).err());
     errors.extend(InstantRequest::read(form, now).err());

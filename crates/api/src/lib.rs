@@ -1,4 +1,4 @@
-//! Formats of Loki's HTTP API: parameters, responses and errors. This is the only crate that knows Loki's JSON.
+//! Formats of Loki's HTTP API: parameters, responses and errors. `larch-routes` declares them.
 //!
 //! It consists of pure functions that parse requests and write answers. It must not run queries, listen, or read a
 //! clock.
@@ -32,18 +32,17 @@ mod tail;
 mod tenancy;
 
 pub use answer::{
-    DetectedField, DetectedLabel, ExplainedPiece, JsonBody, LogRows, PageRow, RowContext, Statistics,
-    TopField, TopFields, TopValue, Volume, byte_text, detected_fields, detected_labels, detected_values,
-    drilldown_limits, explains, format_answer, index_statistics, legacy_list, legacy_logs, logs, metric,
-    name_list, patterns, row_context, row_page, series, shards, sql_table, top_fields, volumes,
+    ExplainedPiece, JsonBody, LogRows, PageRow, RowContext, Statistics, Volume, byte_text, explains,
+    index_statistics, legacy_list, legacy_logs, logs, metric, name_list, patterns, row_context, row_page,
+    series, shards, sql_table, volumes,
 };
 pub use authority::{Authority, Denial, OpenAuthority, SharedAuthority};
 pub use fuzz::fuzz_requests;
 pub use policy::{ALERT_HISTORY, INTERNAL_LABELS, hide_alert_history, hide_limits};
 pub use request::{
-    Aggregation, Bounds, ContextRequest, DetectedFieldsRequest, EncodingFlags, FieldsRequest, Form,
-    InstantRequest, InvalidDuration, InvalidForm, InvalidNumber, ParamError, PatternsRequest, QueryTags,
-    RangeRequest, RowsRequest, SelectorRequest, SeriesRequest, SqlRequest, VolumeRequest,
+    Aggregation, Bounds, ContextRequest, DetectedFieldsRequest, EncodingFlags, Form, InstantRequest,
+    InvalidDuration, InvalidForm, InvalidNumber, ParamError, PatternsRequest, QueryTags, RangeRequest,
+    RowsRequest, SelectorRequest, SeriesRequest, SqlRequest, VolumeRequest,
 };
 pub use tail::{
     DroppedEntry, InvalidTail, MAX_TAIL_FRAME_ENTRIES, TailRequest, TailShape, fuzz_tail_request,

@@ -6,6 +6,7 @@ use larch_logql::{
     Expr, LabelSet, LineFilter, LineOp, LineOperand, LogExpr, LogRow, ParseError, Stage, check_stages,
     parse_log,
 };
+use larch_routes::queries::TAIL_DELAY;
 use larch_types::{ErrorKind, Span, Timestamp};
 
 use crate::answer::{Escaping, number, object, string, string_array};
@@ -16,7 +17,7 @@ pub const MAX_TAIL_FRAME_ENTRIES: usize = 100;
 
 const DEFAULT_SINCE: Span = Span::from_hours(1);
 /// In seconds.
-const MAX_DELAY: i64 = 5;
+const MAX_DELAY: i64 = TAIL_DELAY.max as i64;
 
 /// Parameters of `tail`.
 #[derive(Debug, Clone, PartialEq)]

@@ -1,6 +1,7 @@
 //! Client of the public HTTP API, with TLS, credentials, retries, deadlines and streaming.
 //!
-//! [`Client`] has a typed method for each call that our tools make. [`Client::send`] and [`Client::stream`] send any other
+//! [`Client`] has typed methods for the calls that our tools make, and [`Client::get`] reads any route that
+//! `larch-routes` declares. [`Client::send`] and [`Client::stream`] send any other
 //! request, and [`Client::tail`] follows new lines. [`BlockingClient`] runs all of them in programs without a runtime.
 //!
 //! This crate never links code of the server, and never prints a secret.
@@ -41,16 +42,16 @@ mod tls;
 mod transport;
 
 pub use api::{
-    Caller, CancelForce, CreatedDelete, CreatedKey, DeleteReport, DeleteRequest, DetectedField, Direction,
-    FieldQuery, FieldsResponse, Grant, Json, LabelSet, List, ListedKey, NewKey, Pattern, Point, PushFormat,
-    Query, QueryResponse, QueryResult, Ring, Row, RowContext, RowPage, Sample, Series, SqlStream, SqlTable,
-    Statement, Stats, Stream, TimeRange, TopField, TopFields, TopValue, VolumeQuery,
+    CancelForce, CreatedDelete, CreatedKey, Direction, Json, Parameter, PushFormat, Query, QueryResponse,
+    Ring, Row, RowContext, RowPage, SqlStream, SqlTable, Statement, TimeRange, VolumeQuery,
 };
 pub use blocking::BlockingClient;
 pub use body::Body;
 pub use client::Client;
 pub use endpoint::Endpoint;
 pub use error::{ClientError, SetupError};
+pub use larch_routes::LabelSet;
+pub use larch_routes::queries::{Point, QueryResult, Sample, Series, Stream};
 pub use options::{ClientOptions, Credentials};
 pub use retry::Retries;
 pub use tail::{Tail, TailEvent};

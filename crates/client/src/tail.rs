@@ -8,6 +8,7 @@ use http::header::{CONNECTION, SEC_WEBSOCKET_KEY, SEC_WEBSOCKET_VERSION, UPGRADE
 use http::{HeaderValue, Request, StatusCode};
 use hyper::upgrade::Upgraded;
 use hyper_util::rt::TokioIo;
+use larch_routes::queries::{CATEGORIZE_LABELS, ENCODING_FLAGS, TAIL};
 use larch_types::Timestamp;
 use serde_json::Value;
 use tokio::time::timeout;
@@ -18,10 +19,9 @@ use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
 use tokio_tungstenite::tungstenite::protocol::{Role, WebSocketConfig};
 use tokio_tungstenite::tungstenite::{Error, Message};
 
-use crate::api::CATEGORIZE;
+use crate::api::request;
 use crate::client::Client;
 use crate::error::ClientError;
-use crate::target::with_query;
 
 /// An open live tail.
 #[derive(Debug)]
@@ -49,8 +49,9 @@ impl Client {
     /// which is not older than `start`.
     pub async fn tail_rows(&self, query: &str, start: Timestamp) -> Result<Tail, ClientError> {
         let start = start.nanos().to_string();
-        let target = with_query("/loki/api/v1/tail", [("query", query), ("start", &start), ("limit", "1")]);
-        self.tail(Request::get(target).header(CATEGORIZE.0, CATEGORIZE.1).body(Bytes::new())?).await
+        let request =
+            request(&TAIL, &[], &[("query", Some(query)), ("start", Some(&start)), ("limit", Some("1"))]);
+        self.tail(request.header(ENCODING_FLAGS.name, CATEGORIZE_LABELS).body(Bytes::new())?).await
     }
 
     /// Opens a live tail. The request is a GET of `/loki/api/v1/tail?query=…`, as for [`Client::send`].

@@ -11,6 +11,8 @@ use larch_config::Effective;
 use larch_membership::Gossip;
 use larch_proxy::Forwarder;
 use larch_role::{Host, OpenDir, ProcessOverview, Service, TenantLimits, UsageMeter};
+use larch_routes::login::{BEGIN_LOGIN, FINISH_LOGIN, UI, UI_WITHOUT_SLASH};
+use larch_routes::operations::HOME;
 use larch_rpc::LocalTransport;
 use larch_runtime::{AdminPages, Env, MemberTrust, Process, Routes, Server, StartError};
 use larch_settings::SharedSettings;
@@ -36,7 +38,7 @@ use crate::version;
 
 /// The page of the web interface, and the ways to it. A provider sends the browser back to the callback, which checks that
 /// this browser has begun the login.
-const ENTRANCES: &[&str] = &["/", "/ui", "/ui/", "/login", "/login/callback"];
+const ENTRANCES: &[&str] = &[HOME.path, UI_WITHOUT_SLASH.path, UI.path, BEGIN_LOGIN.path, FINISH_LOGIN.path];
 
 /// The kind of object store in the settings.
 pub(crate) fn choose_store(settings: &SharedSettings) -> Result<Backend, OpenError> {

@@ -15,6 +15,13 @@ pub struct InvalidMessage {
     reason: String,
 }
 
+/// For generated types that are used as they are.
+impl From<std::convert::Infallible> for InvalidMessage {
+    fn from(never: std::convert::Infallible) -> Self {
+        match never {}
+    }
+}
+
 impl InvalidMessage {
     pub(crate) fn new(field: &str, reason: impl Into<String>) -> Self {
         Self { field: field.to_owned(), reason: reason.into() }
@@ -39,10 +46,10 @@ pub(crate) fn missing(field: &str) -> InvalidMessage {
 /// Converts a field that must be set.
 pub(crate) fn required<W, T>(field: &str, value: Option<W>) -> Result<T, InvalidMessage>
 where
-    T: TryFrom<W, Error = InvalidMessage>,
+    T: TryFrom<W, Error: Into<InvalidMessage>>,
 {
     let value = value.ok_or_else(|| missing(field))?;
-    T::try_from(value).map_err(|error| error.inside(field))
+    T::try_from(value).map_err(|error| error.into().inside(field))
 }
 
 pub(crate) fn optional<W, T>(field: &str, value: Option<W>) -> Result<Option<T>, InvalidMessage>

@@ -14,12 +14,6 @@ pub enum LabelsQuery {
     Series,
 }
 
-/// Part of the result. Texts are sorted and distinct across the whole response.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct TextBatch {
-    pub texts: Vec<String>,
-}
-
 // === conversions ===
 
 impl From<LabelsQuery> for wire::types::LabelsQuery {
@@ -46,19 +40,5 @@ impl TryFrom<wire::types::LabelsQuery> for LabelsQuery {
             Ok(Wire::Series) => Ok(Self::Series),
             Ok(Wire::Unspecified) | Err(_) => Err(missing("question")),
         }
-    }
-}
-
-impl From<TextBatch> for wire::types::TextBatch {
-    fn from(batch: TextBatch) -> Self {
-        Self { texts: batch.texts }
-    }
-}
-
-impl TryFrom<wire::types::TextBatch> for TextBatch {
-    type Error = InvalidMessage;
-
-    fn try_from(batch: wire::types::TextBatch) -> Result<Self, InvalidMessage> {
-        Ok(Self { texts: batch.texts })
     }
 }

@@ -29,7 +29,6 @@ mod append;
 mod append_encoder;
 mod check;
 mod failure;
-mod fields;
 mod foreign;
 mod fuzz;
 mod histogram;
@@ -60,15 +59,14 @@ mod tests;
 pub use append::{AppendEntry, AppendRequest, AppendResponse, AppendStream, RefusalReason, StreamOutcome};
 pub use check::InvalidMessage;
 pub use failure::Failure;
-pub use fields::{FieldBatch, FieldSummary, ValueCount};
 pub use foreign::{RemoteSample, decode_remote_write, encode_loki_push, encode_remote_write};
 pub use fuzz::fuzz_messages;
 pub use histogram::{
     CountedLabels, HistogramBatch, HistogramCell, HistogramGap, HistogramSource, LevelCount,
 };
-pub use labels::{LabelsQuery, TextBatch};
+pub use labels::LabelsQuery;
 pub use matching::{AccessPolicy, Direction, LabelNeedle, Needle, NeedleGroup, Selection, Selector};
-pub use node::{FlushRequest, FlushResponse, StateRequest, StateResponse};
+pub use node::{FlushRequest, StateRequest, StateResponse};
 pub use numbers::{PieceId, RingDigest, WalPosition};
 pub use overview::OverviewRequest;
 pub use page::{Page, PageQuestion, RowPlace, StreamPlace};
@@ -87,18 +85,16 @@ pub use replica::{
     MemberFile, NodeReport, NodeStatus, Receipt, ReplicateResponse, SettleRequest, Settlement, pack_rows,
     unpack_rows,
 };
-pub use result::{
-    AnswerPath, EntryBatch, PatternSeries, ReportHead, ReportPart, ReportResponse, ResultEntry, ResultLabels,
-    ResultPart, ResultStream, ResultSummary, SampleSeries,
-};
+pub use result::*;
 pub use rows::{Pair, Row, RowBatch, TieOrder};
-pub use rules::{GroupsResponse, InstantRequest, InstantResponse, InstantSample, PushRequest};
+pub use rules::{InstantRequest, InstantResponse, InstantSample};
 pub use segments::{EmbeddedLocation, LabelSummary, Partition, PlannedDelete, SegmentEntry};
 pub use tail::{DroppedRow, SubscribeRequest, TailEvent, TailStart, WalPoint};
 pub use text::Text;
 
-// Plain counters need no validation, so the generated types are used directly.
+// These have nothing to validate, so the generated types are used directly.
+pub use wire::ingest::FlushResponse;
 pub use wire::overview::{MergeFailure, MergeRound, Merges, OverviewResponse, RefusedLines, Uploads};
 pub use wire::query::QueryStatistics;
-pub use wire::rules::SqlResponse;
-pub use wire::types::Estimate;
+pub use wire::rules::{GroupsResponse, PushRequest, SqlResponse};
+pub use wire::types::{Estimate, TextBatch};

@@ -18,12 +18,6 @@ pub struct FlushRequest {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct FlushResponse {
-    /// Number of segment files that the flush has written.
-    pub segments: u64,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct StateRequest;
 
 /// The age of the data on an ingester's disks. A delete request is processed only when no disk can have its rows.
@@ -59,18 +53,6 @@ impl TryFrom<wire::ingest::FlushRequest> for FlushRequest {
         };
         let any_of = list("any_of", request.any_of)?;
         Ok(Self { tenant, any_of, wait_for_upload: request.wait_for_upload })
-    }
-}
-
-impl From<FlushResponse> for wire::ingest::FlushResponse {
-    fn from(response: FlushResponse) -> Self {
-        Self { segments: response.segments }
-    }
-}
-
-impl From<wire::ingest::FlushResponse> for FlushResponse {
-    fn from(response: wire::ingest::FlushResponse) -> Self {
-        Self { segments: response.segments }
     }
 }
 

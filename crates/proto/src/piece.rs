@@ -115,6 +115,71 @@ pub struct Piece {
     pub cached_key: Option<u128>,
 }
 
+impl Question {
+    /// Kind of a question, for metrics and logs.
+    pub fn kind(&self) -> &'static str {
+        match self {
+            Self::Logs { .. } => "logs",
+            Self::Page(_) => "page",
+            Self::Metric { .. } => "metric",
+            Self::Fields { .. } => "fields",
+            Self::Table(_) => "table",
+            Self::Labels { .. } => "labels",
+            Self::Volume { .. } => "volume",
+            Self::Stats { .. } => "stats",
+            Self::Estimate { .. } => "estimate",
+            Self::Patterns { .. } => "patterns",
+        }
+    }
+
+    /// Text of the query, for logs. Empty for questions that have only selectors.
+    pub fn text(&self) -> &str {
+        match self {
+            Self::Logs { query, .. }
+            | Self::Page(PageQuestion { query, .. })
+            | Self::Metric { query, .. }
+            | Self::Fields { query, .. } => query,
+            Self::Table(question) => &question.filter,
+            Self::Labels { .. }
+            | Self::Volume { .. }
+            | Self::Stats { .. }
+            | Self::Estimate { .. }
+            | Self::Patterns { .. } => "",
+        }
+    }
+
+    /// Memory of the query, or of the selectors, names and needles.
+    pub fn bytes(&self) -> usize {
+        /// Memory of a name in a list, without its text.
+        const NAME_BYTES: usize = 64;
+        let name_bytes = |names: &[String]| names.iter().map(|name| NAME_BYTES + name.len()).sum::<usize>();
+        let selector_bytes = |any_of: &[Selector]| any_of.iter().map(Selector::bytes).sum::<usize>();
+        match self {
+            Self::Logs { .. } | Self::Metric { .. } | Self::Page(_) => self.text().len(),
+            Self::Table(question) => question.bytes(),
+            Self::Fields { query, names } => query.len() + name_bytes(names),
+            Self::Labels { query: LabelsQuery::Values(name), any_of } => name.len() + selector_bytes(any_of),
+            Self::Volume { any_of, target_labels, .. } => selector_bytes(any_of) + name_bytes(target_labels),
+            Self::Estimate { any_of, needles } => {
+                selector_bytes(any_of) + needles.iter().map(NeedleGroup::bytes).sum::<usize>()
+            }
+            Self::Labels { any_of, .. } | Self::Stats { any_of } | Self::Patterns { any_of, .. } => {
+                selector_bytes(any_of)
+            }
+        }
+    }
+}
+
+impl Selector {
+    /// Memory of its matchers.
+    pub fn bytes(&self) -> usize {
+        self.matchers
+            .iter()
+            .map(|matcher| size_of_val(matcher) + matcher.name.len() + matcher.value.len())
+            .sum()
+    }
+}
+
 // === conversions ===
 
 impl From<PullRequest> for wire::query::PullRequest {

@@ -8,7 +8,10 @@ use crate::page::{places, to_places};
 use crate::sql::TableBatch;
 use crate::wire::query::QueryStatistics;
 use crate::wire::types::Estimate;
-use crate::{Failure, FieldBatch, InvalidMessage, Pair, PieceId, RowPlace, TextBatch, wire};
+use crate::{Failure, InvalidMessage, Pair, PieceId, RowPlace, TextBatch, wire};
+
+// Any counts are valid, so services use the generated types.
+pub use crate::wire::query::{FieldBatch, FieldSummary, ReportResponse, ValueCount};
 
 /// Identifies the piece and its querier.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -130,10 +133,12 @@ pub enum AnswerPath {
     Index,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ReportResponse {
-    /// False if the caller no longer waits for the result.
-    pub wanted: bool,
+impl FieldSummary {
+    /// Bytes of its name, path and values.
+    pub fn text_bytes(&self) -> usize {
+        let values: usize = self.values.iter().map(|count| count.value.len()).sum();
+        self.name.len() + self.json_path.iter().map(String::len).sum::<usize>() + values
+    }
 }
 
 // === conversions ===
@@ -152,7 +157,7 @@ impl From<ReportPart> for wire::query::ReportPart {
             }
             ReportPart::Result(ResultPart::Fields(batch)) => Wire::Fields(batch),
             ReportPart::Result(ResultPart::Table(batch)) => Wire::Table(batch),
-            ReportPart::Result(ResultPart::Texts(texts)) => Wire::Texts(texts.into()),
+            ReportPart::Result(ResultPart::Texts(texts)) => Wire::Texts(texts),
             ReportPart::Result(ResultPart::Stats(stats)) => Wire::Stats(stats),
             ReportPart::Result(ResultPart::Patterns(patterns)) => {
                 Wire::Patterns(wire::query::PatternSeriesBatch { patterns: to_list(patterns) })
@@ -179,7 +184,7 @@ impl TryFrom<wire::query::ReportPart> for ReportPart {
             Wire::Samples(batch) => ResultPart::Samples(list("samples.series", batch.series)?),
             Wire::Fields(batch) => ResultPart::Fields(batch),
             Wire::Table(batch) => ResultPart::Table(batch),
-            Wire::Texts(texts) => ResultPart::Texts(required("texts", Some(texts))?),
+            Wire::Texts(texts) => ResultPart::Texts(texts),
             Wire::Stats(stats) => ResultPart::Stats(stats),
             Wire::Patterns(batch) => ResultPart::Patterns(list("patterns.patterns", batch.patterns)?),
             Wire::Done(done) => ResultPart::Done(Box::new(required("done", Some(done))?)),
@@ -389,17 +394,5 @@ pub(crate) fn cache_key(
     match key {
         Some(key) => Ok(Some(id("key", &key.key).map_err(|error| error.inside(field))?)),
         None => Ok(None),
-    }
-}
-
-impl From<ReportResponse> for wire::query::ReportResponse {
-    fn from(response: ReportResponse) -> Self {
-        Self { wanted: response.wanted }
-    }
-}
-
-impl From<wire::query::ReportResponse> for ReportResponse {
-    fn from(response: wire::query::ReportResponse) -> Self {
-        Self { wanted: response.wanted }
     }
 }

@@ -1,6 +1,5 @@
 //! Calls of rulers: instant queries, log lines about alerts, and the groups of other rulers.
 
-use bytes::Bytes;
 use larch_types::{TenantId, Timestamp};
 
 use crate::check::{list, tenant, to_list};
@@ -26,18 +25,6 @@ pub struct InstantResponse {
 pub struct InstantSample {
     pub labels: Vec<Pair>,
     pub value: f64,
-}
-
-/// A push request of Loki, as protobuf without compression.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PushRequest {
-    pub body: Bytes,
-}
-
-/// Groups with their states: a JSON array as in the answer of `/prometheus/api/v1/rules`.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct GroupsResponse {
-    pub groups: Bytes,
 }
 
 // === conversions ===
@@ -91,20 +78,6 @@ impl TryFrom<wire::rules::InstantSample> for InstantSample {
     }
 }
 
-impl From<PushRequest> for wire::rules::PushRequest {
-    fn from(request: PushRequest) -> Self {
-        Self { body: request.body }
-    }
-}
-
-impl TryFrom<wire::rules::PushRequest> for PushRequest {
-    type Error = InvalidMessage;
-
-    fn try_from(request: wire::rules::PushRequest) -> Result<Self, InvalidMessage> {
-        Ok(Self { body: request.body })
-    }
-}
-
 impl From<()> for wire::rules::PushResponse {
     fn from((): ()) -> Self {
         Self {}
@@ -130,20 +103,6 @@ impl TryFrom<wire::rules::GroupsRequest> for () {
 
     fn try_from(_: wire::rules::GroupsRequest) -> Result<Self, InvalidMessage> {
         Ok(())
-    }
-}
-
-impl From<GroupsResponse> for wire::rules::GroupsResponse {
-    fn from(response: GroupsResponse) -> Self {
-        Self { groups: response.groups }
-    }
-}
-
-impl TryFrom<wire::rules::GroupsResponse> for GroupsResponse {
-    type Error = InvalidMessage;
-
-    fn try_from(response: wire::rules::GroupsResponse) -> Result<Self, InvalidMessage> {
-        Ok(Self { groups: response.groups })
     }
 }
 

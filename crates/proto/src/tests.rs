@@ -12,8 +12,8 @@ use prost::Message;
 
 use self::random::Random;
 use crate::{
-    AppendRequest, Assignment, FlushResponse, Part, ReportPart, ReportResponse, ResultPart, ResultSummary,
-    SampleSeries, StateRequest, fuzz_messages, wire,
+    AppendRequest, Assignment, Part, ReportPart, ResultPart, ResultSummary, SampleSeries, StateRequest,
+    fuzz_messages, wire,
 };
 
 /// Encodes and decodes a value.
@@ -91,10 +91,6 @@ proptest! {
 
 #[test]
 fn small_responses_round_trip() {
-    for wanted in [false, true] {
-        round_trip::<wire::query::ReportResponse, _>(ReportResponse { wanted });
-    }
-    round_trip::<wire::ingest::FlushResponse, _>(FlushResponse { segments: 3 });
     round_trip::<wire::ingest::StateRequest, _>(StateRequest);
 }
 

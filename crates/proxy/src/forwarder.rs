@@ -1,5 +1,6 @@
 //! Chooses a process for each request, and tries another one if that fails.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -10,12 +11,13 @@ use axum::response::Response;
 use axum::routing::any;
 use futures_util::future::BoxFuture;
 use http::uri::PathAndQuery;
-use http::{HeaderMap, Method, StatusCode, request};
+use http::{HeaderMap, StatusCode, request};
 use hyper::body::Incoming;
 use hyper::upgrade::OnUpgrade;
 use larch_api::{ORG_ID, Tenancy};
 use larch_membership::{Members, ServiceKind};
 use larch_role::{Host, TenantLimits};
+use larch_routes::{Effect, Protocol, Route, Served, Service, all_routes, find};
 use larch_rpc::GrpcClientSettings;
 use larch_runtime::{
     ClientCertificates, Env, MemberConnector, Module, Scope, ServerSettings, StartError, StopPhase, plain,
@@ -26,7 +28,6 @@ use tracing::debug;
 
 use crate::body::{RequestBody, ResponseBody};
 use crate::connections::{Connections, Lease, SendError};
-use crate::routes::{OTLP_GRPC, ROUTES, RoleRoutes};
 use crate::{grpc, headers, tunnel};
 
 /// Forwards the requests of one process.
@@ -42,6 +43,14 @@ pub struct Forwarder {
     forwarded: Family<Counter, 1>,
     failed: Family<Counter, 1>,
     running: OnceLock<Links>,
+}
+
+/// The service that gets a request.
+#[derive(Clone, Copy)]
+struct Destination {
+    service: ServiceKind,
+    /// Whether the request only reads, so that it can be sent again after a failure.
+    may_repeat: bool,
 }
 
 /// Exists once the process runs.
@@ -90,23 +99,29 @@ impl Forwarder {
 
     /// Those of them that the gRPC port serves too.
     pub fn grpc_routes(self: &Arc<Self>, own_roles: &[&str]) -> Router {
-        self.routes_among(own_roles, |path| path == OTLP_GRPC)
+        self.routes_among(own_roles, |route| route.protocol == Protocol::Grpc)
     }
 
-    fn routes_among(self: &Arc<Self>, own_roles: &[&str], is_wanted: fn(&str) -> bool) -> Router {
+    fn routes_among(self: &Arc<Self>, own_roles: &[&str], is_wanted: fn(&Route) -> bool) -> Router {
+        // The receiver judges the method, so routes that share a path share a handler.
+        let mut paths = BTreeMap::new();
+        for route in all_routes().filter(|route| is_wanted(route)) {
+            if let Served::By(service) = route.served
+                && !own_roles.contains(&kind_of(service).role())
+            {
+                paths.extend(route.paths().map(|path| (path, (kind_of(service), route.protocol))));
+            }
+        }
         let mut router = Router::new();
-        for routes in &ROUTES {
-            if own_roles.contains(&routes.service.role()) {
-                continue;
-            }
-            for path in routes.paths.iter().copied().filter(|path| is_wanted(path)) {
-                let forwarder = Arc::clone(self);
-                let handler = async move |request: Request| {
-                    let response = forwarder.forward(routes, request).await;
-                    if path == OTLP_GRPC { grpc::end_call(response) } else { response }
-                };
-                router = router.route(path, any(handler));
-            }
+        for (path, (service, protocol)) in paths {
+            let forwarder = Arc::clone(self);
+            let handler = async move |request: Request| {
+                let may_repeat =
+                    find(path, request.method()).is_some_and(|route| route.effect == Effect::Read);
+                let response = forwarder.forward(Destination { service, may_repeat }, request).await;
+                if protocol == Protocol::Grpc { grpc::end_call(response) } else { response }
+            };
+            router = router.route(path, any(handler));
         }
         router
     }
@@ -133,8 +148,8 @@ impl Forwarder {
         })
     }
 
-    async fn forward(&self, routes: &RoleRoutes, request: Request) -> Response {
-        let role = routes.service.role();
+    async fn forward(&self, destination: Destination, request: Request) -> Response {
+        let role = destination.service.role();
         if request.headers().contains_key(headers::FORWARDED) {
             return unavailable(&format!("{role} does not run here, and the request was forwarded already"));
         }
@@ -143,7 +158,8 @@ impl Forwarder {
         };
         self.forwarded.with([role]).inc();
         let (upload, answer) = self.timeouts(request.headers());
-        let forwarding = self.send_to_any(running, routes, self.peers(routes.service), request, answer);
+        let forwarding =
+            self.send_to_any(running, destination, self.peers(destination.service), request, answer);
         match tokio::time::timeout(upload + answer, forwarding).await {
             Ok(response) => response,
             Err(_) => plain(StatusCode::GATEWAY_TIMEOUT, format!("no {role} has answered in time\n")),
@@ -170,18 +186,18 @@ impl Forwarder {
     async fn send_to_any(
         &self,
         running: &Links,
-        routes: &RoleRoutes,
+        destination: Destination,
         mut peers: Vec<Address>,
         mut request: Request,
         max_silence: Duration,
     ) -> Response {
-        let role = routes.service.role();
+        let role = destination.service.role();
         let client = headers::is_upgrade(request.headers()).then(|| hyper::upgrade::on(&mut request));
         let (mut head, body) = request.into_parts();
         headers::prepare_request(&mut head.headers, &head.extensions);
         let is_vouched = larch_access::vouch(&mut head);
-        let may_repeat = routes.only_reads || head.method == Method::GET;
-        let mut body = match RequestBody::new(body, may_repeat).await {
+
+        let mut body = match RequestBody::new(body, destination.may_repeat).await {
             Ok(body) => body,
             Err(error) => return plain(StatusCode::BAD_REQUEST, format!("{}\n", with_causes(&error))),
         };
@@ -298,6 +314,17 @@ impl Module for Forwarder {
             running.tunnels.cancel();
         }
         Box::pin(async {})
+    }
+}
+
+fn kind_of(service: Service) -> ServiceKind {
+    match service {
+        Service::Distributor => ServiceKind::Distributor,
+        Service::Ingester => ServiceKind::Ingester,
+        Service::QueryFrontend => ServiceKind::WorkQueue,
+        Service::Querier => ServiceKind::Querier,
+        Service::Ruler => ServiceKind::Ruler,
+        Service::Compactor => ServiceKind::Compactor,
     }
 }
 

@@ -31,8 +31,6 @@ mod forwarder;
 mod grpc;
 mod headers;
 mod keepalive;
-mod routes;
 mod tunnel;
 
 pub use forwarder::Forwarder;
-pub use routes::OTLP_GRPC;

@@ -56,8 +56,8 @@ pub use reload::FileWatch;
 pub use scope::{Failure, LateTasks, Scope};
 
 pub use server::{
-    AdminPages, BodyError, BoundedBody, BuildDetails, ExtraPort, Guard, MemberTrust, Routes, SECRET_HEADERS,
-    Server, json, mark_authenticated, plain, raise_descriptor_limit,
+    AdminPages, BodyError, BoundedBody, BuildDetails, ExtraPort, Guard, Handlers, MemberTrust, Routes,
+    SECRET_HEADERS, Server, json, mark_authenticated, plain, raise_descriptor_limit, success,
 };
 pub use settings::{ClientAuthType, ServerSettings, ServerTlsSettings, TlsVersion, client_tls_files};
 pub use signal::Signals;

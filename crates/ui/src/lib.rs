@@ -17,8 +17,9 @@ use axum::http::header::{
 };
 use axum::http::{HeaderMap, HeaderName, StatusCode};
 use axum::response::{IntoResponse, Response};
-use axum::routing::get;
 use flate2::read::GzDecoder;
+use larch_routes::login::{UI, UI_FILE, UI_WITHOUT_SLASH};
+use larch_runtime::Handlers;
 
 /// The name and the compressed content of each file.
 const ASSETS: &[(&str, &[u8])] = include!(concat!(env!("OUT_DIR"), "/assets.rs"));
@@ -50,11 +51,11 @@ pub fn routes() -> Router {
     let file = async |State(files): Files, Path(name): Path<String>, headers: HeaderMap| {
         serve(&files, &name, &headers)
     };
-    Router::new()
-        .route("/ui", get(add_slash))
-        .route("/ui/", get(index))
-        .route("/ui/{name}", get(file))
-        .with_state(Arc::new([const { OnceLock::new() }; ASSETS.len()]))
+    Handlers::new(Arc::new([const { OnceLock::new() }; ASSETS.len()]))
+        .add(&UI_WITHOUT_SLASH, add_slash)
+        .add(&UI, index)
+        .add(&UI_FILE, file)
+        .into_router()
 }
 
 /// The page names its files relative to `/ui/`. The target is relative too, so that it keeps any path prefix.

@@ -5,12 +5,13 @@ use std::sync::Arc;
 use axum::Router;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
-use axum::routing::get;
 use http::StatusCode;
 use http::header::CONTENT_TYPE;
 use http::request::Parts;
 use larch_api::{Form, Tenancy, TenantError};
-use larch_runtime::plain;
+use larch_routes::JsonRoute;
+use larch_routes::usage::{CLUSTER_USAGE, CLUSTER_USAGE_QUERIES, USAGE, USAGE_QUERIES, UsageReport};
+use larch_runtime::{Handlers, plain};
 use larch_types::TenantId;
 
 use crate::report::{CostliestQueries, Reader, Report, ReportError, Selection, Sums};
@@ -20,14 +21,18 @@ struct Api {
     tenancy: Tenancy,
 }
 
-/// The routes for operators are outside `/larch/api`, so that a proxy for tenants does not pass them on.
 pub(crate) fn routes(reader: Reader, tenancy: Tenancy) -> Router {
-    Router::new()
-        .route("/larch/api/v1/usage", get(of_tenant::<Sums>))
-        .route("/larch/api/v1/usage/queries", get(of_tenant::<CostliestQueries>))
-        .route("/cluster/usage", get(of_cluster::<Sums>))
-        .route("/cluster/usage/queries", get(of_cluster::<CostliestQueries>))
-        .with_state(Arc::new(Api { reader, tenancy }))
+    let handlers = Handlers::new(Arc::new(Api { reader, tenancy }));
+    let handlers = add_report::<Sums>(handlers, &USAGE, &CLUSTER_USAGE);
+    add_report::<CostliestQueries>(handlers, &USAGE_QUERIES, &CLUSTER_USAGE_QUERIES).into_router()
+}
+
+fn add_report<R: Report>(
+    handlers: Handlers<Arc<Api>>,
+    for_tenants: &JsonRoute<UsageReport<R::Body>>,
+    for_operators: &JsonRoute<UsageReport<R::Body>>,
+) -> Handlers<Arc<Api>> {
+    handlers.add(for_tenants, of_tenant::<R>).add(for_operators, of_cluster::<R>)
 }
 
 async fn of_tenant<R: Report>(State(api): State<Arc<Api>>, head: Parts) -> Response {

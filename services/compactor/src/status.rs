@@ -7,11 +7,11 @@ use std::sync::Arc;
 use axum::Router;
 use axum::extract::State;
 use axum::response::Response;
-use axum::routing::get;
 use http::StatusCode;
 use larch_proto::{MergeFailure, MergeRound, Merges, Partition};
 use larch_role::OverviewPart;
-use larch_runtime::plain;
+use larch_routes::operations::COMPACTOR_STATUS;
+use larch_runtime::{Handlers, plain};
 use larch_telemetry::Gauge;
 use larch_types::{NodeId, TenantId, Timestamp};
 use parking_lot::Mutex;
@@ -134,7 +134,7 @@ impl Status {
 }
 
 pub(crate) fn routes(status: Status) -> Router {
-    Router::new().route("/compactor/status", get(show)).with_state(status)
+    Handlers::new(status).add(&COMPACTOR_STATUS, show).into_router()
 }
 
 async fn show(State(status): State<Status>) -> Response {

@@ -14,6 +14,7 @@ use larch_api::{Tenancy, TenantAccess};
 use larch_limits::LimitsSettings;
 use larch_proto::{AccessPolicy, AppendRequest, AppendStream};
 use larch_role::{Host, TenantLimits};
+use larch_routes::pushes::ImportLimits;
 use larch_rpc::CallContext;
 use larch_runtime::{BufferPool, Env};
 use larch_telemetry::{Throttle, outgoing_trace};
@@ -208,7 +209,7 @@ impl Distributor {
     }
 
     /// Returns the limits that decide what the tenant can import, as JSON.
-    pub(crate) fn import_limits(&self, head: &Parts) -> Result<String, PushError> {
+    pub(crate) fn import_limits(&self, head: &Parts) -> Result<ImportLimits, PushError> {
         let access = self.tenancy.whole_tenant(&head.headers, &head.extensions)?;
         Ok(import::describe_limits(&access.tenant, &self.limits))
     }

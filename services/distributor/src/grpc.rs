@@ -13,7 +13,6 @@ use async_trait::async_trait;
 use axum::Router;
 use axum::body::Body;
 use axum::extract::{ConnectInfo, State};
-use axum::routing::post;
 use bytes::{Buf, BufMut, Bytes};
 use futures_util::{StreamExt, TryStreamExt};
 use http::header::USER_AGENT;
@@ -21,8 +20,9 @@ use http::{HeaderMap, HeaderValue, Request, Response};
 use http_body_util::BodyExt;
 use larch_api::TenantAccess;
 use larch_proto::PushRequest;
+use larch_routes::pushes::GRPC_PUSH;
 use larch_rpc::{CallError, Pushes, TenantContext};
-use larch_runtime::{BodyError, BoundedBody};
+use larch_runtime::{BodyError, BoundedBody, Handlers};
 use larch_types::{ErrorKind, RequestId, TenantId};
 use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
 use tonic::server::{Grpc, UnaryService};
@@ -39,7 +39,7 @@ struct Pusher {
 }
 
 pub(crate) fn routes(distributor: Arc<Distributor>, max_message: usize) -> Router {
-    Router::new().route("/logproto.Pusher/Push", post(push)).with_state(Pusher { distributor, max_message })
+    Handlers::new(Pusher { distributor, max_message }).add(&GRPC_PUSH, push).into_router()
 }
 
 async fn push(State(pusher): State<Pusher>, request: Request<Body>) -> Result<Response<Body>, Infallible> {

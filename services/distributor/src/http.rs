@@ -5,11 +5,11 @@ use std::sync::Arc;
 use axum::Router;
 use axum::body::Body;
 use axum::extract::State;
-use axum::response::{IntoResponse, Response};
-use axum::routing::post;
+use axum::response::Response;
 use http::Request;
-use http::header::CONTENT_TYPE;
 use http::request::Parts;
+use larch_routes::pushes::{IMPORT, IMPORT_LIMITS, LEGACY_PUSH, LOKI_PUSH, OTLP_LOGS};
+use larch_runtime::{Handlers, success};
 
 use crate::decode::Dialect;
 use crate::distributor::Distributor;
@@ -19,12 +19,13 @@ use crate::otlp_answer::{StatusForm, otlp_answer};
 use crate::response::loki_answer;
 
 pub(crate) fn routes(distributor: Arc<Distributor>) -> Router {
-    Router::new()
-        .route("/loki/api/v1/push", post(push_v1))
-        .route("/api/prom/push", post(push_legacy))
-        .route("/otlp/v1/logs", post(push_otlp))
-        .route("/larch/api/v1/import", post(import).get(import_limits))
-        .with_state(Arc::clone(&distributor))
+    Handlers::new(Arc::clone(&distributor))
+        .add(&LOKI_PUSH, push_v1)
+        .add(&LEGACY_PUSH, push_legacy)
+        .add(&OTLP_LOGS, push_otlp)
+        .add(&IMPORT, import)
+        .add(&IMPORT_LIMITS, import_limits)
+        .into_router()
         .merge(inputs::routes(&distributor))
         .merge(inputs::otlp_grpc_routes(distributor))
 }
@@ -48,7 +49,7 @@ async fn import(State(distributor): State<Arc<Distributor>>, request: Request<Bo
 
 async fn import_limits(State(distributor): State<Arc<Distributor>>, head: Parts) -> Response {
     match distributor.import_limits(&head) {
-        Ok(limits) => ([(CONTENT_TYPE, "application/json")], limits).into_response(),
+        Ok(limits) => success(&IMPORT_LIMITS, &limits),
         Err(error) => loki_answer(Err(error)),
     }
 }

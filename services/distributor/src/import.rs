@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use larch_role::TenantLimits;
+use larch_routes::pushes::ImportLimits;
 use larch_types::{ErrorKind, Span, TenantId};
 use serde_json::json;
 
@@ -29,28 +30,28 @@ impl ImportRefusal {
     }
 }
 
-/// The limits that a client needs to plan an import, as JSON. Unlike the published limits, it shows a retention only if
+/// The limits that a client needs to plan an import. Unlike the published limits, it shows a retention only if
 /// that has an effect.
-pub(crate) fn describe_limits(tenant: &TenantId, all: &TenantLimits) -> String {
+pub(crate) fn describe_limits(tenant: &TenantId, all: &TenantLimits) -> ImportLimits {
     let limits = all.limits(tenant);
     let (period, streams) = match all.retention(tenant) {
         Ok(Some(_)) => (limits.retention_period, limits.retention_stream.as_slice()),
         _ => (Span::ZERO, &[][..]),
     };
-    let mut described = json!({
-        "tenant": tenant.as_str(),
-        "import_rate_mb": limits.import_rate_mb,
-        "max_query_lookback": limits.max_query_lookback,
-        "retention_period": period,
-        "retention_stream": streams,
-    });
-    if !limits.ingest_rules.is_empty() {
+    let rules = (!limits.ingest_rules.is_empty()).then(|| {
         // Never the key: with it, a reader could try all short secrets.
-        described["rules"] = json!({
+        json!({
             "ingest_rules": limits.ingest_rules,
             "log_level_fields": limits.log_level_fields,
             "log_level_from_json_max_depth": limits.log_level_from_json_max_depth,
-        });
+        })
+    });
+    ImportLimits {
+        tenant: tenant.to_string(),
+        import_rate_mb: limits.import_rate_mb,
+        max_query_lookback: limits.max_query_lookback,
+        retention_period: period,
+        retention_stream: streams.iter().map(|rule| json!(rule)).collect(),
+        rules,
     }
-    described.to_string()
 }

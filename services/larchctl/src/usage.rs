@@ -5,6 +5,7 @@ use clap::{Args, ValueEnum};
 use http::Request;
 use jiff::civil::Date;
 use larch_client::{Client, ClientError, with_query};
+use larch_routes::usage::{CLUSTER_USAGE, CLUSTER_USAGE_QUERIES, USAGE, USAGE_QUERIES};
 use larch_types::Day;
 use serde_json::Value;
 
@@ -115,17 +116,22 @@ impl UsageArgs {
     }
 
     async fn fetch(&self, client: &Client) -> Result<Value, ClientError> {
-        let base = if self.all_tenants { "/cluster/usage" } else { "/larch/api/v1/usage" };
-        let (path, own) = if self.queries {
-            (format!("{base}/queries"), ("limit", self.limit.unwrap_or(DEFAULT_LIMIT).to_string()))
+        let path = match (self.all_tenants, self.queries) {
+            (false, false) => USAGE.path,
+            (false, true) => USAGE_QUERIES.path,
+            (true, false) => CLUSTER_USAGE.path,
+            (true, true) => CLUSTER_USAGE_QUERIES.path,
+        };
+        let own = if self.queries {
+            ("limit", self.limit.unwrap_or(DEFAULT_LIMIT).to_string())
         } else {
-            (base.to_owned(), ("by", self.names().join(",").replace("label,value", "label")))
+            ("by", self.names().join(",").replace("label,value", "label"))
         };
         let (from, to) = self.days();
         let mut parameters = vec![own];
         parameters.extend(from.map(|day| ("from", day.to_string())));
         parameters.extend(to.map(|day| ("to", day.to_string())));
-        let target = with_query(&path, parameters.iter().map(|(name, value)| (*name, value.as_str())));
+        let target = with_query(path, parameters.iter().map(|(name, value)| (*name, value.as_str())));
         let response = client.send(Request::get(target).body(Bytes::new())?).await?;
         if !response.status().is_success() {
             let text = String::from_utf8_lossy(response.body()).trim_end().to_owned();

@@ -1,20 +1,20 @@
 //! Finds the labels and fields that Grafana's Logs Drilldown app offers as filters.
 
 mod kinds;
-mod top_values;
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::hash::{BuildHasher, RandomState};
 
-use larch_api::{DetectedField, DetectedLabel, byte_text};
+use larch_api::byte_text;
 use larch_logql::stage::{Category, Hints, Json, Logfmt, LogfmtFlags, Row, json_fields};
 use larch_logql::{BudgetError, QueryBudget, StopFlag};
 use larch_proto::{EntryBatch, Pair, ResultLabels};
+use larch_routes::explore::{DetectedField, DetectedLabel};
 use larch_types::{Labels, TENANT_LABEL, Timestamp};
 
-use kinds::{FieldKind, is_number, is_uuid, kind_of, parse_bytes};
-pub(crate) use top_values::rank_fields;
+pub(crate) use kinds::{FieldKind, kind_of};
+use kinds::{is_number, is_uuid, parse_bytes};
 
 /// Labels that are always returned, because people filter by them most.
 const ALWAYS_SHOWN: [&str; 4] = ["cluster", "namespace", "instance", "pod"];
@@ -210,10 +210,10 @@ impl FieldDetector {
         for (label, found) in self.fields {
             let FieldStatistics { kind, values, parsers, json_path } = found;
             fields.push(DetectedField {
-                label,
-                kind: kind.name(),
+                name: label,
+                kind: kind.name().to_owned(),
                 cardinality: values.len() as u64,
-                parsers,
+                parsers: (!parsers.is_empty()).then(|| parsers.into_iter().map(str::to_owned).collect()),
                 json_path,
             });
         }

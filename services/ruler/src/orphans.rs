@@ -80,8 +80,7 @@ async fn other_groups(
         calls.push(async move {
             let mut ids = BTreeSet::new();
             for group in ruler.ask_for_groups(&member.address, tenant, TIMEOUT).await? {
-                let text = |key: &str| group[key].as_str().unwrap_or_default().to_owned();
-                ids.insert(GroupId { tenant: tenant.clone(), namespace: text("file"), name: text("name") });
+                ids.insert(GroupId { tenant: tenant.clone(), namespace: group.file, name: group.name });
             }
             Ok::<_, CallError>((member.node, ids))
         });

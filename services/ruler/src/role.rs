@@ -102,7 +102,7 @@ impl Rules for RuleStates {
             // The tenant may have got its first rules through another ruler.
             self.0.touch(&context.tenant);
         }
-        let shown = move |_: IsStopped<'_>| serde_json::Value::from(shown_groups(&groups)).to_string();
+        let shown = move |_: IsStopped<'_>| serde_json::json!(shown_groups(&groups)).to_string();
         match self.0.requests.workers.run(&context.tenant, shown).await {
             Ok(text) => Ok(GroupsResponse { groups: Bytes::from(text) }),
             Err(error) => Err(CallError::new(ErrorKind::Internal, error.to_string())),

@@ -10,12 +10,13 @@ use larch_membership::ServiceKind;
 use larch_proto::GroupsResponse;
 use larch_ring::Ring;
 use larch_role::{Host, TenantLimits};
+use larch_routes::rules::ShownGroup;
 use larch_rpc::{CallError, Deadline, GrpcClientSettings, Transport};
 use larch_rules::{RuleGroup, RuleNamespaces, RuleProgram};
 use larch_runtime::{Env, StartError};
 use larch_types::{Address, ByteSize, ErrorKind, NodeId, Span, TenantId};
 use parking_lot::Mutex;
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio::sync::Notify;
 
 use crate::group::{AlertStore, GroupId, RunningGroup};
@@ -215,12 +216,12 @@ impl Ruler {
         address: &Address,
         tenant: &TenantId,
         timeout: Duration,
-    ) -> Result<Vec<Value>, CallError> {
+    ) -> Result<Vec<ShownGroup>, CallError> {
         let response = self.fetch_groups(address, tenant, timeout).await?;
         let parsed = self
             .requests
             .workers
-            .run(tenant, move |_| serde_json::from_slice::<Vec<Value>>(&response.groups));
+            .run(tenant, move |_| serde_json::from_slice::<Vec<ShownGroup>>(&response.groups));
         let parsed = parsed.await.map_err(|error| CallError::new(ErrorKind::Internal, error.to_string()))?;
         parsed.map_err(|error| CallError::new(ErrorKind::Internal, format!("invalid groups: {error}")))
     }

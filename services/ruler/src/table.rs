@@ -1,7 +1,7 @@
 //! Reads the JSON in which a query-frontend answers the statement of a rule.
 
+use larch_routes::sql::{ColumnType, Table};
 use larch_rules::{Column, InvalidRows, OverBudget, QueryResult, RuleBudget, RuleKind};
-use serde::Deserialize;
 use serde_json::Value;
 
 /// A table without rows is smaller. It costs nothing, so that alerts can resolve while their tenant has no memory left.
@@ -16,19 +16,6 @@ pub(crate) enum TableError {
     Json(#[from] serde_json::Error),
     #[error(transparent)]
     Rows(#[from] InvalidRows),
-}
-
-#[derive(Deserialize)]
-struct Table {
-    columns: Vec<TableColumn>,
-    rows: Vec<Vec<Value>>,
-}
-
-#[derive(Deserialize)]
-struct TableColumn {
-    name: String,
-    #[serde(rename = "type")]
-    kind: String,
 }
 
 /// The memory of the JSON, for which the caller pays while it waits for a thread.
@@ -48,10 +35,10 @@ pub(crate) fn read_table(
     let Table { columns, rows } = serde_json::from_slice(json)?;
     let columns: Vec<Column<'_>> = columns
         .iter()
-        .map(|TableColumn { name, kind }| Column {
-            name,
-            is_number: kind == "integer" || kind == "float",
-            is_boolean: kind == "boolean",
+        .map(|column| Column {
+            name: &column.name,
+            is_number: matches!(column.kind, ColumnType::Integer | ColumnType::Float),
+            is_boolean: column.kind == ColumnType::Boolean,
         })
         .collect();
     let rows = rows.into_iter().map(|row| row.into_iter().map(text).collect());

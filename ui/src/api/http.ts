@@ -2,6 +2,7 @@
 
 import { signal } from "@preact/signals";
 import { MINUTE, SECOND } from "../time/range";
+import type { Routes } from "./routes";
 
 /** Longer than the server's `query_timeout` in usual installations, so that its better message comes first. */
 const REQUEST_TIMEOUT = 6 * MINUTE;
@@ -18,7 +19,10 @@ export const rejections = signal(0);
 
 let clockError = 0;
 
-export type Parameters = Record<string, string | number | string[] | undefined>;
+/** A method and a path, such as `GET /ui/{name}`. */
+export type Route = keyof Routes;
+export type Parameters<R extends Route> = Routes[R]["parameters"];
+export type Result<R extends Route> = Routes[R]["response"];
 
 /** Replaces the values of JSON. Older browsers give no `context`. */
 export type Reviver = (key: string, value: unknown, context?: { source?: string }) => unknown;
@@ -29,10 +33,9 @@ export interface Caller {
   signal?: AbortSignal;
 }
 
-export interface Call extends Partial<Caller> {
-  parameters?: Parameters;
-  method?: string;
-  body?: unknown;
+export interface Call<R extends Route> extends Partial<Caller> {
+parameters?: Parameters<R>;
+body?: Routes[R]["body"];
   headers?: Record<string, string>;
 }
 
@@ -52,34 +55,38 @@ export function now(): number {
 }
 
 /** The interface is at `PREFIX/ui/`, and the API at `PREFIX/`. */
-export function address(path: string, parameters: Parameters = {}): URL {
-  const url = new URL(`../${path}`, location.href);
-  for (const [name, values = []] of Object.entries(parameters)) {
-    for (const value of [values].flat()) url.searchParams.append(name, String(value));
-  }
-  return url;
+export function address<R extends Route>(route: R, parameters?: Parameters<R>): URL {
+let path = route.slice(route.indexOf("/"));
+const search = new URLSearchParams();
+for (const [name, values = []] of Object.entries(parameters ?? {})) {
+if (path.includes(`{${name}}`)) path = path.replace(`{${name}}`, encodeURIComponent(String(values)));
+else for (const value of [values].flat()) search.append(name, String(value));
+}
+const url = new URL(`..${path}`, location.href);
+url.search = search.toString();
+return url;
 }
 
-export async function getJson<T>(path: string, call: Call, reviver?: Reviver): Promise<T> {
-  const text = await request(path, call);
+export async function getJson<R extends Route>(route: R, call: Call<R>, reviver?: Reviver): Promise<Result<R>> {
+  const text = await request(route, call);
   try {
     return JSON.parse(text, reviver);
   } catch {
-    throw new ApiError(502, `The answer to /${path} is not Larch's.`);
+    throw new ApiError(502, `The answer to ${route} is not Larch's.`);
   }
 }
 
 /** Returns the body of a successful response. */
-export async function request(path: string, call: Call): Promise<string> {
-  const response = await openResponse(path, call);
+export async function request<R extends Route>(route: R, call: Call<R>): Promise<string> {
+  const response = await openResponse(route, call);
   return overNetwork(call, response.text());
 }
 
 /** Returns a successful response before its body has arrived. */
-export async function openResponse(path: string, call: Call): Promise<Response> {
-  const response = await overNetwork(call, send(path, call));
+export async function openResponse<R extends Route>(route: R, call: Call<R>): Promise<Response> {
+  const response = await overNetwork(call, send(route, call));
   // A form of the server reports its success with a redirect.
-  if (response.ok || (response.type === "opaqueredirect" && call.method === "POST")) return response;
+  if (response.ok || (response.type === "opaqueredirect" && route.startsWith("POST"))) return response;
   const text = await overNetwork(call, response.text());
   if (response.status === 401 && !call.headers?.Authorization) rejections.value += 1;
   if (response.status === 502 || response.status === 503) void waitForServer();
@@ -87,15 +94,15 @@ export async function openResponse(path: string, call: Call): Promise<Response> 
   throw new ApiError(response.status, (isPage ? "" : errorText(text)) || `HTTP status ${response.status}`);
 }
 
-async function send(path: string, call: Call): Promise<Response> {
-  const url = address(path, call.parameters);
+async function send<R extends Route>(route: R, call: Call<R>): Promise<Response> {
+  const url = address(route, call.parameters);
   // With this header, a 401 opens no password dialog.
   const headers: Record<string, string> = { "X-Requested-With": "larch", ...call.headers };
   // A header takes only ASCII. The server says what is wrong with other names.
   if (call.tenant) headers["X-Scope-OrgID"] = call.tenant.replace(/[^ -~]/g, "?");
   const signals = [AbortSignal.timeout(REQUEST_TIMEOUT), ...(call.signal ? [call.signal] : [])];
   const init: RequestInit = {
-    method: call.method,
+    method: route.split(" ")[0],
     headers,
     signal: AbortSignal.any(signals),
     redirect: "manual",
@@ -113,7 +120,7 @@ async function send(path: string, call: Call): Promise<Response> {
   return response;
 }
 
-async function overNetwork<T>(call: Call, transfer: Promise<T>): Promise<T> {
+async function overNetwork<T>(call: Partial<Caller>, transfer: Promise<T>): Promise<T> {
   try {
     return await transfer;
   } catch (error) {
@@ -153,7 +160,7 @@ export async function waitForServer() {
 
 async function isReady(): Promise<boolean> {
   try {
-    const response = await fetch(address("ready"), { signal: AbortSignal.timeout(5 * PROBE_INTERVAL) });
+    const response = await fetch(address("GET /ready"), { signal: AbortSignal.timeout(5 * PROBE_INTERVAL) });
     // A proxy need not publish this path: its 404 shows that the way is open again.
     return response.status < 500;
   } catch {

@@ -1,34 +1,9 @@
 // Alerting and recording rules.
 
 import { ApiError, type Caller, getJson, request } from "./http";
-import type { Labels } from "./logs";
+import type { ShownRule } from "./types";
 
-export type AlertState = "inactive" | "pending" | "firing";
-
-export interface Alert {
-  labels: Labels;
-  annotations: Labels;
-  state: AlertState;
-  activeAt: string;
-  value: string;
-}
-
-export interface Rule {
-  namespace: string;
-  group: string;
-  name: string;
-  query: string;
-  /** Missing for LogQL. */
-  language?: "sql";
-  /** Recording rules have no state, and no alerts. */
-  state?: AlertState;
-  alerts?: Alert[];
-  /** The rule's `for`, in seconds. */
-  duration?: number;
-  /** `unknown` before the first evaluation. */
-  health: string;
-  lastError: string;
-}
+export type Rule = ShownRule & { namespace: string; group: string };
 
 export interface NewAlert {
   alert: string;
@@ -37,8 +12,7 @@ export interface NewAlert {
 }
 
 export async function readRules(caller: Caller): Promise<Rule[]> {
-  type Group = { name: string; file: string; rules: Omit<Rule, "namespace" | "group">[] };
-  const { data } = await getJson<{ data: { groups: Group[] } }>("prometheus/api/v1/rules", caller);
+  const { data } = await getJson("GET /prometheus/api/v1/rules", caller);
   return data.groups.flatMap(({ name, file, rules }) =>
     rules.map((rule) => ({ ...rule, namespace: file, group: name })),
   );
@@ -52,27 +26,22 @@ export async function createAlert(caller: Caller, namespace: string, rule: NewAl
       `The namespace ${namespace} already has a group ${rule.alert}. Choose another name.`,
     );
   }
-  await request(rulesPath(namespace), {
-    ...caller,
-    method: "POST",
+  await request("POST /loki/api/v1/rules/{namespace}", {
+...caller, parameters: { namespace },
     body: { name: rule.alert, rules: [rule] },
   });
 }
 
 export async function deleteGroup(caller: Caller, namespace: string, group: string) {
-  await request(rulesPath(namespace, group), { ...caller, method: "DELETE" });
+  await request("DELETE /loki/api/v1/rules/{namespace}/{group}", { ...caller, parameters: { namespace, group } });
 }
 
 async function hasGroup(caller: Caller, namespace: string, group: string): Promise<boolean> {
   try {
-    await request(rulesPath(namespace, group), caller);
+    await request("GET /loki/api/v1/rules/{namespace}/{group}", { ...caller, parameters: { namespace, group } });
     return true;
   } catch (error) {
     if (error instanceof ApiError && error.status === 404) return false;
     throw error;
   }
-}
-
-function rulesPath(...names: string[]): string {
-  return `loki/api/v1/rules/${names.map(encodeURIComponent).join("/")}`;
 }

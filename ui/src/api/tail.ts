@@ -2,7 +2,8 @@
 
 import { isoTime, millisOf, SECOND } from "../time/range";
 import { address, now, waitForServer } from "./http";
-import type { Labels, Row } from "./logs";
+import type { Row } from "./logs";
+import type { TailFrame } from "./types";
 
 /** Lines from the past that a connection starts with. After a longer interruption, the older ones are missing. */
 const BACKLOG = 500;
@@ -16,11 +17,6 @@ export interface TailListener {
   onGap(): void;
 }
 
-interface Frame {
-  streams?: { stream: Labels; values: [string, string][] }[];
-  dropped_entries?: unknown[];
-}
-
 /** Returns a function that ends the tail. */
 export function followLogs(tenant: string, query: string, start: number, listener: TailListener): () => void {
   // The newest time so far, and the rows from then on: a new connection sends them again.
@@ -31,7 +27,7 @@ export function followLogs(tenant: string, query: string, start: number, listene
 
   function connect() {
     const parameters = { query, tenant: tenant || undefined, limit: BACKLOG };
-    const url = address("loki/api/v1/tail", {
+    const url = address("GET /loki/api/v1/tail", {
       ...parameters,
       start: newest ? String(newest) : isoTime(start),
     });
@@ -41,7 +37,7 @@ export function followLogs(tenant: string, query: string, start: number, listene
     socket = new WebSocket(url);
     socket.onopen = () => listener.onState("");
     socket.onmessage = ({ data }) => {
-      const frame: Frame = JSON.parse(data);
+      const frame: TailFrame = JSON.parse(data);
       const rows = rowsOf(frame);
       if (frame.dropped_entries?.length || (expectsKnownRow && rows[0] && BigInt(rows[0].time) > newest)) {
         listener.onGap();
@@ -79,8 +75,8 @@ export function followLogs(tenant: string, query: string, start: number, listene
 }
 
 /** A tail does not tell the labels of the stream from metadata and parsed fields. */
-function rowsOf(frame: Frame): Row[] {
-  return (frame.streams ?? []).flatMap(({ stream, values }) =>
+function rowsOf(frame: TailFrame): Row[] {
+  return frame.streams.flatMap(({ stream, values }) =>
     values.map(([time, line]) => ({ time, line, labels: stream })),
   );
 }

@@ -4,7 +4,8 @@ import { useRef, useState } from "preact/hooks";
 import { type Caller, now } from "../api/http";
 import { type Labels, rangeParameters, readRows } from "../api/logs";
 import { readTenant } from "../api/operations";
-import { type Alert, type AlertState, deleteGroup, type Rule, readRules } from "../api/rules";
+import { deleteGroup, type Rule, readRules } from "../api/rules";
+import type { ShownAlert, ShownState } from "../api/types";
 import { shorten } from "../lines/summary";
 import { innerLogQuery } from "../logql/edit";
 import { quote, selectorOf } from "../logql/text";
@@ -22,7 +23,7 @@ import { DAY, millisOf, SECOND } from "../time/range";
 import { age, Confirm, Page, REFRESH_INTERVAL, Section, Table } from "./Layout";
 import styles from "./Pages.module.css";
 
-const TONES: Record<AlertState, string> = { firing: "error", pending: "warning", inactive: "good" };
+const TONES: Record<ShownState, string> = { firing: "error", pending: "warning", inactive: "good" };
 const HISTORY_LENGTH = 7 * DAY;
 /** Of rules, alerts and changes. Typing finds other rules. */
 const LISTED = 200;
@@ -41,7 +42,7 @@ export function Alerts() {
   if (!view.value.rule || order.current.length === 0) order.current = rules.map(idOf);
   const places = new Map(order.current.map((id, place) => [id, place]));
   rules.sort((a, b) => (places.get(idOf(a)) ?? places.size) - (places.get(idOf(b)) ?? places.size));
-  const count = (state: AlertState) => all.filter((rule) => rule.state === state).length;
+  const count = (state: ShownState) => all.filter((rule) => rule.state === state).length;
 
   if (result.data?.length === 0) {
     return (
@@ -161,7 +162,7 @@ function labelsOf({ alertname: _, ...labels }: Labels): string {
   return Object.keys(labels).length > 0 ? seriesName(labels) : "";
 }
 
-function ActiveAlerts({ alerts }: { alerts: Alert[] }) {
+function ActiveAlerts({ alerts }: { alerts: ShownAlert[] }) {
   return (
     <Table name="Active alerts" titles={["Active alert", "Since", "Labels", "Value#"]}>
       {alerts.slice(0, LISTED).map(({ state, activeAt, labels, annotations, value }) => (
@@ -200,7 +201,7 @@ async function readHistory(caller: Caller, rule: Rule) {
     const labels = Object.entries(parsed).flatMap(([name, text]) =>
       name.startsWith("labels_") ? [[name.slice(7), text]] : [],
     );
-    const state = (parsed.to ?? "") as AlertState;
+    const state = (parsed.to ?? "") as ShownState;
     return {
       cursor,
       time: millisOf(time),

@@ -1,7 +1,8 @@
 // The page Cluster: the processes, their waiting work, and whether each may be stopped now.
 
 import { useState } from "preact/hooks";
-import { type ClusterState, forgetIngester, type Member, readCluster } from "../api/operations";
+import { forgetIngester, readCluster } from "../api/operations";
+import type { ClusterState, ProcessState } from "../api/types";
 import { shorten } from "../lines/summary";
 import { Button } from "../parts/Button";
 import { Badge, Meter } from "../parts/Parts";
@@ -78,7 +79,7 @@ function Summary({ cluster: { members, clustered, replication_factor } }: { clus
   );
 }
 
-function MemberRow({ member, now, onChange }: { member: Member; now: number; onChange(): void }) {
+function MemberRow({ member, now, onChange }: { member: ProcessState; now: number; onChange(): void }) {
   const { name, state, roles, ring, uploads, stop } = member;
   const about = [member.address, member.version, member.started && `up for ${age(member.started, now)}`];
   return (

@@ -2,18 +2,19 @@
 
 import { useState } from "preact/hooks";
 import { now } from "../api/http";
-import { createKey, type Key, readKeys, revokeKey } from "../api/operations";
+import { createKey, readKeys, revokeKey } from "../api/operations";
+import type { AccessRole, Grant, ListedKey } from "../api/types";
 import { Button } from "../parts/Button";
 import { Dialog } from "../parts/Dialog";
 import { Choice, CodeBlock, TextField } from "../parts/Parts";
 import { Problem } from "../parts/Problem";
 import { useAction, useResource } from "../state/resource";
-import { type Grant, principal, type Role, tenant } from "../state/session";
+import { principal, tenant } from "../state/session";
 import { DAY, isoTime } from "../time/range";
 import { Confirm, Section, Table } from "./Layout";
 
-const TENANT_ROLES: Role[] = ["read", "write", "rules", "delete"];
-const CLUSTER_ROLES: Role[] = ["monitor", "admin"];
+const TENANT_ROLES: AccessRole[] = ["read", "write", "rules", "delete"];
+const CLUSTER_ROLES: AccessRole[] = ["monitor", "admin"];
 const LIFETIMES: [string, string][] = [
   ["30", "In 30 days"],
   ["90", "In 90 days"],
@@ -24,7 +25,7 @@ const LIFETIMES: [string, string][] = [
 export function Keys() {
   const { data, error, reload } = useResource(readKeys, []);
   const [isCreating, setCreating] = useState(false);
-  const [revoked, setRevoked] = useState<Key>();
+  const [revoked, setRevoked] = useState<ListedKey>();
   return (
     <Section title="Keys" tools={<Button onClick={() => setCreating(true)}>Create a key</Button>}>
       <Problem error={error} retry={reload} />
@@ -76,11 +77,11 @@ function describe({ tenants = [], roles, selectors = [] }: Grant): string {
 function NewKey({ onCreate, onClose }: { onCreate(): void; onClose(): void }) {
   const [name, setName] = useState("");
   const [tenants, setTenants] = useState(principal.value?.multi_tenant ? tenant.value : "*");
-  const [roles, setRoles] = useState<Role[]>(["read"]);
+  const [roles, setRoles] = useState<AccessRole[]>(["read"]);
   const [selector, setSelector] = useState("");
   const [days, setDays] = useState("90");
   const [secret, setSecret] = useState("");
-  const chosen = (among: Role[]) => among.filter((role) => roles.includes(role));
+  const chosen = (among: AccessRole[]) => among.filter((role) => roles.includes(role));
 
   const create = useAction(async () => {
     const selectors = selector.trim() ? [selector.trim()] : undefined;
@@ -101,7 +102,7 @@ function NewKey({ onCreate, onClose }: { onCreate(): void; onClose(): void }) {
       </Dialog>
     );
   }
-  const toggle = (role: Role) =>
+  const toggle = (role: AccessRole) =>
     setRoles(roles.includes(role) ? roles.filter((other) => other !== role) : [...roles, role]);
   return (
     <Dialog title="Create a key" onClose={onClose}>

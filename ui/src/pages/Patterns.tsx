@@ -6,7 +6,7 @@ import { ALL_SERVICES, quote, selectorOf } from "../logql/text";
 import { NoResult } from "../panels/Empty";
 import { Button } from "../parts/Button";
 import { Badge, Link, Notice } from "../parts/Parts";
-import { Problem, Warnings } from "../parts/Problem";
+import { Problem } from "../parts/Problem";
 import { RangePicker } from "../parts/RangePicker";
 import { isUtc } from "../state/preferences";
 import { useResource } from "../state/resource";
@@ -63,7 +63,7 @@ function PatternsOf({ range }: { range: Range }) {
     <Page isLoading={result.isLoading}>
       <Section title="Patterns" tools={tools}>
         <Problem error={result.error} retry={result.reload} />
-        <Warnings texts={data?.warnings} />
+        
         {result.isLoading && <p class="muted">Grouping the lines…</p>}
         {data?.trends.length === 0 && (
           <NoResult

@@ -15,7 +15,7 @@ const MAX_RETURN_ADDRESS = 1300;
 
 export function SignIn() {
   const offered = useResource(
-    ({ signal }) => getJson<{ methods: string[] }>("larch/api/v1/login", { signal }),
+    ({ signal }) => getJson("GET /larch/api/v1/login", { signal }),
     [],
   );
   const methods = offered.data?.methods ?? [];
@@ -27,7 +27,7 @@ export function SignIn() {
     // A header takes only ASCII. Basic credentials carry any text.
     const basic = btoa(String.fromCharCode(...new TextEncoder().encode(`${name}:${secret}`)));
     const Authorization = usesPassword ? `Basic ${basic}` : `Bearer ${encodeURIComponent(secret.trim())}`;
-    await request("larch/api/v1/login", { method: "POST", headers: { Authorization } });
+    await request("POST /larch/api/v1/login", { headers: { Authorization } });
     await loadSession();
     if (session.value.state === "signed out")
       throw new Error("The browser did not keep the sign-in. Allow cookies for this site.");

@@ -1,7 +1,8 @@
 // The page Tenants: the limits and refusals of the current tenant, its usage, and the keys.
 
 import { now } from "../api/http";
-import { readTenant, type TenantState } from "../api/operations";
+import { readTenant } from "../api/operations";
+import type { TenantState } from "../api/types";
 import { shorten } from "../lines/summary";
 import { Meter } from "../parts/Parts";
 import { Problem, Warnings } from "../parts/Problem";

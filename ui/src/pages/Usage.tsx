@@ -1,13 +1,8 @@
 // The figures that tenants are billed by. Days and months are those of UTC.
 
 import { now } from "../api/http";
-import {
-  readCostlyQueries,
-  readUsage,
-  readUsageOfAll,
-  type UsageGroup,
-  type UsageReport,
-} from "../api/operations";
+import { readCostlyQueries, readUsage, readUsageOfAll, type UsageGroup } from "../api/operations";
+import type { UsageSumsReport } from "../api/types";
 import { shorten } from "../lines/summary";
 import { ALL_SERVICES } from "../logql/text";
 import { csvLine, download } from "../panels/files";
@@ -129,7 +124,7 @@ function chooseMonth(label: string) {
   return { days: { from: day(back, 1), to: day(back - 1, 0) }, picker };
 }
 
-function UsageTable({ report, by }: { report: UsageReport; by: UsageGroup }) {
+function UsageTable({ report, by }: { report: UsageSumsReport; by: UsageGroup }) {
   const rows =
     by === "day" ? report.rows.toReversed() : report.rows.toSorted((a, b) => b.pushedBytes - a.pushedBytes);
   const most = rows.reduce((bytes, row) => Math.max(bytes, row.pushedBytes), 1);
@@ -168,7 +163,7 @@ function UsageTable({ report, by }: { report: UsageReport; by: UsageGroup }) {
   );
 }
 
-function save({ rows }: UsageReport, by: UsageGroup, from: string) {
+function save({ rows }: UsageSumsReport, by: UsageGroup, from: string) {
   const lines = rows.map((row) => [
     row[by] ?? "",
     row.pushedBytes,

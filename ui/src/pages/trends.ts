@@ -32,7 +32,7 @@ export interface Trends {
   earlier: Range;
   /** Whether the earlier range has any lines. If not, nothing counts as new. */
   hasEarlier: boolean;
-  warnings: string[];
+  
 }
 
 /** New patterns come first, then those that rose most, then the frequent ones. */
@@ -51,12 +51,12 @@ export async function readTrends(caller: Caller, selector: string, range: Range)
     mine(caller, selector, range),
     mine(caller, selector, earlier),
   ]);
-  const hasEarlier = yesterday.trends.length > 0 || (await count("")) > 0;
+  const hasEarlier = yesterday.length > 0 || (await count("")) > 0;
 
-  const known = new Map(yesterday.trends.map(({ pattern, total }) => [pattern, total]));
-  for (const trend of today.trends) trend.before = known.get(trend.pattern);
+  const known = new Map(yesterday.map(({ pattern, total }) => [pattern, total]));
+  for (const trend of today) trend.before = known.get(trend.pattern);
   // Mining leaves out rare patterns, and can word the same lines differently. So the lines decide what is new.
-  const doubtful = today.trends.filter(
+  const doubtful = today.filter(
     ({ total, before = 0 }) => hasEarlier && total >= NOTABLE_RISE * before,
   );
   for (const trend of doubtful) Object.assign(trend, { before: undefined, isUnchecked: true });
@@ -73,8 +73,8 @@ export async function readTrends(caller: Caller, selector: string, range: Range)
     rise(trend) >= NOTABLE_RISE
       ? Math.min(rise(trend), Number.MAX_VALUE)
       : Number(trend.isUnchecked ?? false);
-  const trends = today.trends.toSorted((a, b) => rank(b) - rank(a));
-  return { trends, earlier, hasEarlier, warnings: [...today.warnings, ...yesterday.warnings] };
+  const trends = today.toSorted((a, b) => rank(b) - rank(a));
+  return { trends, earlier, hasEarlier };
 }
 
 /** How many times as frequent it has become. Infinite for a new pattern, and 1 if that is unknown. */
@@ -87,7 +87,7 @@ export async function mine(caller: Caller, selector: string, range: Range) {
   const step = Math.max(stepFor(range, MAX_BARS), MIN_STEP);
   const bars = buckets(range, step);
   const first = Math.floor(range.start / step);
-  const { patterns, warnings } = await readPatterns(caller, selector, range, step);
+  const patterns = await readPatterns(caller, selector, range, step);
   const byPattern = new Map<string, Trend>();
   const totalOf = (samples: [number, number][]) => sum(samples, ([, lines]) => lines);
   for (const { pattern, level, samples } of patterns.toSorted(
@@ -101,5 +101,5 @@ export async function mine(caller: Caller, selector: string, range: Range) {
       trend.total += lines;
     }
   }
-  return { trends: [...byPattern.values()].sort((a, b) => b.total - a.total), warnings };
+  return [...byPattern.values()].sort((a, b) => b.total - a.total);
 }

@@ -1,7 +1,8 @@
 // Ranks the values of fields that are more common in the range than before it.
 
 import { useMemo } from "preact/hooks";
-import { type FieldCounts, readFields } from "../api/logs";
+import { readFields } from "../api/logs";
+import type { TopFields } from "../api/types";
 import { presentRange, type Search } from "../explore/search";
 import { shorten } from "../lines/summary";
 import type { Filter } from "../logql/edit";
@@ -80,7 +81,7 @@ export function Compare({ search, onClose }: { search: Search; onClose(): void }
   );
 }
 
-function rank({ rows, baselineRows, fields }: FieldCounts): Difference[] {
+function rank({ rows, baselineRows, fields }: TopFields): Difference[] {
   if (!baselineRows) return [];
   const differences: Difference[] = [];
   for (const { name, sources, values } of fields) {

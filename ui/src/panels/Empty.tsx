@@ -67,7 +67,7 @@ async function readAnyLabels(caller: Caller, { range }: Search): Promise<string[
 function Welcome() {
   const body = `{"streams":[{"stream":{"app":"shop"},"values":[["'$(date +%s)'000000000","order 17 accepted"]]}]}`;
   const command = [
-    `curl ${address("loki/api/v1/push")}`,
+    `curl ${address("POST /loki/api/v1/push")}`,
     ...curlHeaders(),
     "-H 'Content-Type: application/json'",
     `-d '${body}'`,

@@ -1,6 +1,7 @@
 // A picture of the work that a query causes.
 
-import { explain, type Piece, rangeParameters } from "../api/logs";
+import { explain, rangeParameters } from "../api/logs";
+import type { PieceReport } from "../api/types";
 import { isMetric, type Search } from "../explore/search";
 import { FIRST_PAGE } from "../explore/useRows";
 import { Dialog } from "../parts/Dialog";
@@ -59,7 +60,7 @@ export function Explain({ search, onClose }: { search: Search; onClose(): void }
   );
 }
 
-function Funnel({ pieces }: { pieces: Piece[] }) {
+function Funnel({ pieces }: { pieces: PieceReport[] }) {
   const steps = funnel(pieces);
   const all = steps[0]?.chunks ?? 0;
   const examined = sum(pieces, ({ rows }) => rows?.looked_at);
@@ -86,12 +87,12 @@ function Funnel({ pieces }: { pieces: Piece[] }) {
   );
 }
 
-function milliseconds(piece: Piece, phases: readonly (typeof PHASES)[number][] = PHASES): number {
+function milliseconds(piece: PieceReport, phases: readonly (typeof PHASES)[number][] = PHASES): number {
   const parts = phases.flatMap((phase) => phase.parts);
   return sum(parts, (part) => piece.nanoseconds?.[part]) / 1e6;
 }
 
-function Pieces({ pieces }: { pieces: Piece[] }) {
+function Pieces({ pieces }: { pieces: PieceReport[] }) {
   const slowest = pieces.toSorted((a, b) => milliseconds(b) - milliseconds(a)).slice(0, LISTED_PIECES);
   const longest = slowest[0] ? milliseconds(slowest[0]) || 1 : 1;
   return (

@@ -2,7 +2,8 @@
 
 import { signal } from "@preact/signals";
 import { useMemo, useState } from "preact/hooks";
-import { type CountedField, type Row, readFields } from "../api/logs";
+import { type Row, readFields } from "../api/logs";
+import type { TopField } from "../api/types";
 import { columns, presentRange, type Search, toggleColumn } from "../explore/search";
 import { fieldsOf } from "../lines/fields";
 import { shorten } from "../lines/summary";
@@ -102,7 +103,7 @@ export function Fields({ search, sample, waits, onClose }: FieldsProps) {
 }
 
 /** Labels first, then the other fields, each by name: the list keeps its order from query to query. */
-function listNames(sample: Row[], counted: CountedField[], showsRare: boolean): string[] {
+function listNames(sample: Row[], counted: TopField[], showsRare: boolean): string[] {
   knownSources.clear();
   const rows = new Map<string, number>();
   for (const { name, source } of sample.flatMap(fieldsOf)) {
@@ -193,7 +194,7 @@ function Values({ name, search, waits }: { name: string; search: Search; waits: 
 }
 
 interface ValueProps {
-  field: CountedField;
+  field: TopField;
   value: string;
   rows: number;
   share: number;

@@ -1,6 +1,6 @@
 // Sums up the pieces of a query, and says what would make it faster.
 
-import type { Piece } from "../api/logs";
+import type { PieceReport } from "../api/types";
 import { sum } from "../sum";
 import { formatShare, plural } from "../time/format";
 
@@ -8,7 +8,7 @@ import { formatShare, plural } from "../time/format";
 const FEW_CHUNKS = 4;
 
 /** The chunks that are left after each way of skipping them. */
-export function funnel(pieces: Piece[]): { name: string; chunks: number }[] {
+export function funnel(pieces: PieceReport[]): { name: string; chunks: number }[] {
   const all = sum(pieces, ({ plan }) => plan?.chunks);
   const inRange = all - sum(pieces, ({ plan }) => plan?.skipped_by_time);
   const ofStreams = inRange - sum(pieces, ({ plan }) => plan?.skipped_by_streams);
@@ -24,7 +24,7 @@ export function funnel(pieces: Piece[]): { name: string; chunks: number }[] {
   ];
 }
 
-export function advise(pieces: Piece[], isMetric: boolean): string {
+export function advise(pieces: PieceReport[], isMetric: boolean): string {
   if (pieces.some(({ read }) => !read)) {
     return "Counts of chunks and lines are withheld, because your access is limited to some streams.";
   }

@@ -1,7 +1,7 @@
 // The current search as commands for a shell.
 
 import { address } from "../api/http";
-import { SQL_PATH } from "../api/sql";
+import { SQL_ROUTE } from "../api/sql";
 import { isMetric, isSql, type Search } from "../explore/search";
 import { principal, tenant } from "../state/session";
 import { view } from "../state/view";
@@ -16,7 +16,7 @@ export function curlCommand({ query, range }: Search): string {
   const direction = view.value.order === "oldest" ? " -d direction=forward" : "";
   const shape = isMetric.value ? `-d step=${durationText(metricStep(range))}` : `-d limit=1000${direction}`;
   return [
-    `curl -G ${shellQuote(address(isSql.value ? SQL_PATH : "loki/api/v1/query_range").href)}`,
+    `curl -G ${shellQuote(address(isSql.value ? SQL_ROUTE : "GET /loki/api/v1/query_range").href)}`,
     ...curlHeaders(),
     `--data-urlencode ${shellQuote(`query=${query}`)}`,
     `-d start=${isoTime(range.start)} -d end=${isoTime(range.end)} ${isSql.value ? "-d format=csv" : shape}`,

@@ -1,7 +1,7 @@
 // The chart above the rows of a result, if one fits.
 
 import { useMemo } from "preact/hooks";
-import type { Table } from "../api/sql";
+import type { Table } from "../api/types";
 import { Chart } from "../chart/chart";
 import { shorten } from "../lines/summary";
 import { formatValue } from "../panels/series";

@@ -5,7 +5,7 @@
 // biome-ignore-all lint/a11y/useKeyWithClickEvents: the grid has the focus
 
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
-import type { Table } from "../api/sql";
+import type { Table } from "../api/types";
 import { ROW_HEIGHT, stepOfKey, useVirtualRows } from "../explore/useVirtualRows";
 import { shorten } from "../lines/summary";
 import { useShortcuts } from "../parts/shortcuts";

@@ -1,6 +1,6 @@
 // One row of a result, with its whole values.
 
-import type { Table } from "../api/sql";
+import type { Table } from "../api/types";
 import { visible } from "../lines/summary";
 import panels from "../panels/Panels.module.css";
 import { SidePanel } from "../panels/SidePanel";

@@ -2,7 +2,8 @@
 
 import { useLayoutEffect, useState } from "preact/hooks";
 import { ApiError } from "../api/http";
-import { readTable, type Table } from "../api/sql";
+import { readTable } from "../api/sql";
+import type { Table } from "../api/types";
 import explore from "../explore/Explore.module.css";
 import { useFailureReport } from "../explore/failure";
 import { StatusBar } from "../explore/StatusBar";

@@ -1,6 +1,7 @@
 // Shows the values of a result as texts.
 
-import type { Cell, Column, Table } from "../api/sql";
+import type { Cell } from "../api/sql";
+import type { Column, Table } from "../api/types";
 import { shorten } from "../lines/summary";
 import { formatTime } from "../time/format";
 

@@ -1,6 +1,7 @@
 // Finds the chart that fits a result. Numbers are drawn, a time is the axis, and the other columns name the series.
 
-import type { Cell, Table } from "../api/sql";
+import type { Cell } from "../api/sql";
+import type { Table } from "../api/types";
 import { COLOURS } from "../chart/colours";
 import type { ChartSeries } from "../chart/draw";
 import { shorten, toneOf } from "../lines/summary";

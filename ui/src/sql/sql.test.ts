@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import type { Cell, Column, Table } from "../api/sql";
+import type { Cell } from "../api/sql";
+import type { Column, Table } from "../api/types";
 import { findMistake } from "../logql/mistake";
 import { withoutFormulas } from "../panels/files";
 import { HOUR } from "../time/range";

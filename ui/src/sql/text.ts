@@ -1,6 +1,6 @@
 // Reads and writes statements of SQL.
 
-import type { CountedField } from "../api/logs";
+import type { TopField } from "../api/types";
 import { innerLogQuery } from "../logql/edit";
 import { ALL_SERVICES, kindOf, selectorOf } from "../logql/text";
 import type { View } from "../state/view";
@@ -42,7 +42,7 @@ export function quoteName(name: string): string {
 }
 
 /** The expression for a field that the server lists under its name in LogQL. */
-export function columnOf({ name, jsonPath }: Pick<CountedField, "name" | "jsonPath">): string {
+export function columnOf({ name, jsonPath }: Pick<TopField, "name" | "jsonPath">): string {
   const path = jsonPath ?? [name.replace(/_extracted$/, "")];
   const [key = ""] = path;
   // A label, metadata or a column of the same name would win.

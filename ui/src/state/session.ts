@@ -2,25 +2,9 @@
 
 import { computed, signal } from "@preact/signals";
 import { ApiError, getJson, isOnline, now, rejections, request } from "../api/http";
+import type { AccessRole, Caller as Principal } from "../api/types";
 import { historyOwner, queryHistory } from "./preferences";
 import { adjust, runTime, view } from "./view";
-
-export type Role = "read" | "write" | "rules" | "delete" | "monitor" | "admin";
-
-export interface Grant {
-  tenants?: string[];
-  roles: Role[];
-  selectors?: string[];
-}
-
-export interface Principal {
-  access_control: boolean;
-  multi_tenant: boolean;
-  default_tenant: string | null;
-  name: string;
-  can_log_out: boolean;
-  grants: Grant[];
-}
 
 type Session =
   | { state: "loading" | "signed out" }
@@ -57,7 +41,7 @@ export async function loadSession() {
   if (isLoading) return;
   isLoading = true;
   try {
-    const caller = await getJson<Principal>("larch/api/v1/whoami", {});
+    const caller = await getJson("GET /larch/api/v1/whoami", {});
     if (!principal.peek()) begin(caller);
     session.value = { state: "signed in", principal: caller };
   } catch (error) {
@@ -82,17 +66,17 @@ export async function loadTenants() {
   // A longer list must not change the tenant on the screen.
   if (tenants.value && tenant.value) adjust({ tenant: tenant.value, row: view.value.row });
   const known = tenants.value ?? { tenants: [], any: true };
-  tenants.value = await getJson<typeof known>("larch/api/v1/tenants", {}).catch(() => known);
+  tenants.value = await getJson("GET /larch/api/v1/tenants", {}).catch(() => known);
 }
 
 export async function signOut() {
   queryHistory.value = [];
-  await request("logout", { method: "POST" });
+  await request("POST /logout", {});
   location.assign("./");
 }
 
 /** Whether the caller has the role for the current tenant. `whole` leaves out grants with selectors. */
-export function may(role: Role, part: "some" | "whole" = "some"): boolean {
+export function may(role: AccessRole, part: "some" | "whole" = "some"): boolean {
   return (principal.value?.grants ?? []).some(({ tenants = [], roles, selectors = [] }) => {
     if (role === "monitor" || role === "admin") return roles.includes(role) || roles.includes("admin");
     const hasTenant = !tenant.value || tenants.includes("*") || tenants.includes(tenant.value);

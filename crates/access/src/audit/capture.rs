@@ -12,11 +12,11 @@ use http::request::Parts;
 use http_body::{Body as HttpBody, Frame, SizeHint};
 use larch_api::Denial;
 use larch_logql::MAX_QUERY_BYTES;
+use larch_routes::Effect;
 use parking_lot::Mutex;
 
 use super::allowance::QueryAllowance;
 use super::record::{Call, MAX_EXCERPT_BYTES, Record, decode, json_bytes, json_prefix, prefix};
-use crate::routes::Effect;
 
 /// For all parameters but the query. That has room for the longest that can run, so that padding cannot hide it.
 const MAX_OTHER_BYTES: usize = 4 << 10;

@@ -41,6 +41,9 @@ use http::StatusCode;
 use http::request::Parts;
 use larch_api::Denial;
 use larch_role::Host;
+use larch_routes::login::LOG_IN;
+use larch_routes::operations::METRICS;
+use larch_routes::{Effect, Need, find};
 use larch_runtime::{Scope, StartError, StopPhase, plain};
 use larch_telemetry::Registry;
 use larch_types::{ErrorKind, TenantId};
@@ -61,7 +64,6 @@ pub use self::verify::{AuditFinding, AuditReport, AuditVerifier, OpenChain, read
 use crate::file::CurrentFile;
 use crate::grant::AccessRole;
 use crate::principal::Principal;
-use crate::routes::{Effect, Need, requirement};
 
 const SUMMARY_EVERY: Duration = Duration::from_mins(1);
 
@@ -264,21 +266,21 @@ impl Audit {
 /// Pushes and scrapes are too many for a record each. All other calls that a write-only key can make are summarised too:
 /// such a key may be public, and must not be able to fill the log.
 fn is_summarised(call: &Call<'_>, head: &Parts) -> bool {
-    match requirement(call.route, &head.method).map(|required| required.need) {
+    match find(call.route, &head.method).map(|required| required.need) {
         Some(Need::Tenant(AccessRole::Write) | Need::WholeTenant(AccessRole::Write)) => true,
         // The record of a login has its id.
-        Some(Need::Credential) if call.route == "/larch/api/v1/login" => {
+        Some(Need::Credential) if call.route == LOG_IN.path => {
             call.principal.is_some_and(Principal::only_writes)
         }
         Some(Need::Credential) => true,
-        _ => call.route == "/metrics",
+        _ => call.route == METRICS.path,
     }
 }
 
 fn rank_of(call: &Call<'_>, head: &Parts) -> Rank {
     match call.effect {
         Effect::Read | Effect::Push => Rank::Read,
-        Effect::Change | Effect::Operation => match requirement(call.route, &head.method) {
+        Effect::Change | Effect::Operation => match find(call.route, &head.method) {
             Some(required) if required.need == Need::Cluster(AccessRole::Admin) => Rank::Admin,
             _ => Rank::Change,
         },

@@ -6,12 +6,12 @@ use std::net::IpAddr;
 use http::Method;
 use http::request::Parts;
 use larch_api::{Denial, ORG_ID};
+use larch_routes::Effect;
 use larch_types::{ErrorKind, RequestId, TenantId, Timestamp};
 use serde::Serialize;
 
 use crate::key::KEY_PREFIX;
 use crate::principal::{Identity, Principal};
-use crate::routes::Effect;
 
 /// Bounds texts that callers choose: paths, names and tenant headers.
 const MAX_TEXT_BYTES: usize = 256;

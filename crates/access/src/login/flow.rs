@@ -6,13 +6,13 @@ use std::sync::Arc;
 use axum::Router;
 use axum::extract::State;
 use axum::response::Response;
-use axum::routing::get;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
 use http::header::{AUTHORIZATION, CACHE_CONTROL, LOCATION, REFERRER_POLICY};
 use http::request::Parts;
 use http::{HeaderMap, HeaderValue, Method, StatusCode};
-use larch_runtime::{Env, StartError, plain};
+use larch_routes::login::{BEGIN_LOGIN, FINISH_LOGIN};
+use larch_runtime::{Env, Handlers, StartError, plain};
 use larch_types::{Timestamp, quoted};
 use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
@@ -101,17 +101,14 @@ impl Login {
         type Shared = State<Arc<Login>>;
         let begin = async |State(login): Shared, head: Parts| login.answer(login.begin(&head).await);
         let finish = async |State(login): Shared, head: Parts| login.answer(login.finish(&head).await);
-        Router::new()
-            .route("/login", get(begin))
-            .route("/login/callback", get(finish))
-            .with_state(Arc::clone(self))
+        Handlers::new(Arc::clone(self)).add(&BEGIN_LOGIN, begin).add(&FINISH_LOGIN, finish).into_router()
     }
 
     /// The same paths while the login is off.
     pub(crate) fn routes_when_off() -> Router {
         let text = "the login of browsers is off: set access.oidc.client_id and access.oidc.public_url\n";
         let explain = async move || plain(StatusCode::NOT_FOUND, text);
-        Router::new().route("/login", get(explain)).route("/login/callback", get(explain))
+        Handlers::new(()).add(&BEGIN_LOGIN, explain).add(&FINISH_LOGIN, explain).into_router()
     }
 
     /// The person in the cookie. The caller checks expiry and revocation.

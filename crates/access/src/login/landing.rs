@@ -3,9 +3,9 @@
 use axum::response::Response;
 use http::header::{CONTENT_TYPE, HeaderValue};
 use http::{Method, StatusCode};
+use larch_routes::login::UI;
+use larch_routes::{Effect, Need, find};
 use larch_runtime::plain;
-
-use crate::routes::{Effect, Need, requirement};
 
 /// The target must fit into a cookie, also if JSON escapes each character.
 const MAX_TARGET_BYTES: usize = 1300;
@@ -20,10 +20,10 @@ pub(super) fn landing_path(next: &str) -> &str {
             && segment.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte))
     };
     let is_local = path.strip_prefix('/').is_some_and(|rest| rest.split('/').all(is_plain));
-    let only_reads = requirement(path, &Method::GET)
+    let only_reads = find(path, &Method::GET)
         .is_none_or(|found| found.effect == Effect::Read && found.need != Need::Nothing);
     let fits = next.len() <= MAX_TARGET_BYTES && next.bytes().all(|byte| byte.is_ascii_graphic());
-    if (path == "/ui/" || (is_local && only_reads)) && fits { next } else { "" }
+    if (path == UI.path || (is_local && only_reads)) && fits { next } else { "" }
 }
 
 /// A page that leads on to `url`.

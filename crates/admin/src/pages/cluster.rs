@@ -2,65 +2,67 @@
 
 use larch_proto::{MergeFailure, MergeRound, Merges, Uploads};
 use larch_role::Host;
+use larch_routes::cluster::{
+    ClusterState, FailedMerge, FinishedRound, MergeState, ProcessState, RingShare, StopAdvice, UploadState,
+};
 use larch_types::Timestamp;
-use serde_json::{Value, json};
 
 use crate::processes::{ProcessEntry, StopVerdict};
 
-pub(super) fn to_json(host: &Host, processes: &[ProcessEntry], blockers: &[String]) -> Value {
-    let show = |process: &ProcessEntry| show_process(process, &process.judge_stop(processes, blockers));
-    json!({
-        "now": host.env.clock.now().to_string(),
-        "clustered": host.settings.has_cluster(),
-        "replication_factor": host.settings.common.replication_factor,
-        "stop_blockers": blockers,
-        "members": Vec::from_iter(processes.iter().map(show)),
-    })
+pub(super) fn describe(host: &Host, processes: &[ProcessEntry], blockers: &[String]) -> ClusterState {
+    let show = |process: &ProcessEntry| show_process(process, process.judge_stop(processes, blockers));
+    ClusterState {
+        now: host.env.clock.now().to_string(),
+        clustered: host.settings.has_cluster(),
+        replication_factor: host.settings.common.replication_factor.into(),
+        stop_blockers: blockers.to_vec(),
+        members: processes.iter().map(show).collect(),
+    }
 }
 
-fn show_process(ProcessEntry { member, kinds, overview }: &ProcessEntry, stop: &StopVerdict) -> Value {
+fn show_process(ProcessEntry { member, kinds, overview }: &ProcessEntry, stop: StopVerdict) -> ProcessState {
     let answer = overview.as_ref().ok();
-    json!({
-        "name": member.name,
-        "address": member.address,
-        "zone": member.zone,
-        "version": member.version,
-        "started": member.started.map(|time| time.to_string()),
-        "memory_mb": member.load,
-        "roles": Vec::from_iter(kinds.iter().map(|kind| kind.role())),
-        "state": member.state,
-        "error": overview.as_ref().err(),
-        "ring": member.share.as_ref().map(|share| json!({"id": member.node.to_string(), "share": share.share})),
-        "uploads": answer.and_then(|answer| answer.uploads).map(show_uploads),
-        "merges": answer.and_then(|answer| answer.merges.as_ref()).map(show_merges),
-        "stop": {"allowed": stop.is_allowed, "reason": stop.reason},
-    })
+    ProcessState {
+        name: member.name.clone(),
+        address: member.address.clone(),
+        zone: member.zone.clone(),
+        version: member.version.clone(),
+        started: member.started.map(|time| time.to_string()),
+        memory_mb: member.load,
+        roles: kinds.iter().map(|kind| kind.role()).collect(),
+        state: member.state,
+        error: overview.as_ref().err().cloned(),
+        ring: member
+            .share
+            .as_ref()
+            .map(|share| RingShare { id: member.node.to_string(), share: share.share }),
+        uploads: answer.and_then(|answer| answer.uploads).map(show_uploads),
+        merges: answer.and_then(|answer| answer.merges.as_ref()).map(show_merges),
+        stop: StopAdvice { allowed: stop.is_allowed, reason: stop.reason },
+    }
 }
 
-fn show_uploads(uploads: Uploads) -> Value {
-    json!({
-        "waiting": uploads.waiting,
-        "waiting_bytes": uploads.waiting_bytes,
-        "oldest_seconds": uploads.oldest_seconds,
-        "failing": uploads.is_failing,
-    })
+fn show_uploads(Uploads { waiting, waiting_bytes, oldest_seconds, is_failing }: Uploads) -> UploadState {
+    UploadState { waiting, waiting_bytes, oldest_seconds, failing: is_failing }
 }
 
-fn show_merges(merges: &Merges) -> Value {
+fn show_merges(merges: &Merges) -> MergeState {
     let time = |nanos| Timestamp::from_nanos(nanos).to_string();
-    let round = |round: MergeRound| {
-        json!({
-            "started": time(round.started_ns),
-            "finished": time(round.finished_ns),
-            "tenants": round.tenants,
-            "failures": round.failures,
-        })
+    let round = |round: MergeRound| FinishedRound {
+        started: time(round.started_ns),
+        finished: time(round.finished_ns),
+        tenants: round.tenants,
+        failures: round.failures,
     };
-    let failure = |failure: &MergeFailure| json!({"time": time(failure.time_ns), "place": failure.place, "error": failure.error});
-    json!({
-        "running": merges.running,
-        "waiting_tenants": merges.waiting_tenants,
-        "last_round": merges.last_round.map(round),
-        "failures": Vec::from_iter(merges.failures.iter().map(failure)),
-    })
+    let failure = |failure: &MergeFailure| FailedMerge {
+        time: time(failure.time_ns),
+        place: failure.place.clone(),
+        error: failure.error.clone(),
+    };
+    MergeState {
+        running: merges.running,
+        waiting_tenants: merges.waiting_tenants,
+        last_round: merges.last_round.map(round),
+        failures: merges.failures.iter().map(failure).collect(),
+    }
 }

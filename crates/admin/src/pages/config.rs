@@ -5,12 +5,12 @@ use std::sync::Arc;
 use axum::Router;
 use axum::extract::{Query, State};
 use axum::response::Response;
-use axum::routing::get;
 use http::{Extensions, HeaderMap, StatusCode};
 use larch_api::{Tenancy, TenantAccess, hide_limits};
 use larch_config::{Effective, difference, mask_urls, to_yaml};
 use larch_role::TenantLimits;
-use larch_runtime::plain;
+use larch_routes::operations::{CONFIG, TENANT_LIMITS};
+use larch_runtime::{Handlers, plain};
 use serde::Deserialize;
 use tracing::Span;
 
@@ -24,10 +24,7 @@ pub struct ConfigPages {
 
 impl ConfigPages {
     pub fn routes(self) -> Router {
-        Router::new()
-            .route("/config", get(config))
-            .route("/config/tenant/v1/limits", get(tenant_limits))
-            .with_state(Arc::new(self))
+        Handlers::new(Arc::new(self)).add(&CONFIG, config).add(&TENANT_LIMITS, tenant_limits).into_router()
     }
 }
 

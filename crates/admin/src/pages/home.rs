@@ -1,9 +1,12 @@
-//! The page at `/`: an introduction that lists the other pages.
+//! The page at `/`: an introduction that lists the other pages. Also serves the OpenAPI document.
 
 use axum::Router;
-use axum::routing::get;
+use http::header::CONTENT_TYPE;
 use http::{HeaderMap, StatusCode};
-use larch_runtime::{ServerSettings, plain};
+use larch_routes::cluster::RING;
+use larch_routes::login::UI;
+use larch_routes::operations::{self, CONFIG, HOME, OPENAPI, READY, SERVICES};
+use larch_runtime::{Handlers, ServerSettings, plain};
 
 use super::browser::redirect_browser;
 
@@ -12,15 +15,18 @@ const ADVICE: &str =
     "Open this address in a browser, or add it to Grafana as a data source of the type Loki.";
 const DOCUMENTATION: &str = concat!(env!("CARGO_PKG_REPOSITORY"), "/blob/main/docs/api.md");
 
+/// The tests of `larch-routes` generate it.
+const OPENAPI_DOCUMENT: &str = include_str!("../../openapi.json");
+
 const PAGES: [(&str, &str); 5] = [
-    ("/ui/", "the web interface"),
-    ("/ready", "whether it is ready for requests"),
-    ("/services", "its modules and their states"),
-    ("/config", "the current configuration"),
-    ("/ring", "its ingesters"),
+    (UI.path, "the web interface"),
+    (READY.path, "whether it is ready for requests"),
+    (SERVICES.path, "its modules and their states"),
+    (CONFIG.path, "the current configuration"),
+    (RING.route.path, "its ingesters"),
 ];
 /// Served only with `server.register_instrumentation`.
-const METRICS: (&str, &str) = ("/metrics", "metrics for Prometheus");
+const METRICS: (&str, &str) = (operations::METRICS.path, "metrics for Prometheus");
 
 /// Browsers are sent to the web interface, and other clients get plain text.
 pub fn home_page(settings: &ServerSettings) -> Router {
@@ -35,7 +41,8 @@ pub fn home_page(settings: &ServerSettings) -> Router {
     let show = async move |headers: HeaderMap| {
         redirect_browser(&settings, "", &headers).unwrap_or_else(|| plain(StatusCode::OK, text.clone()))
     };
-    Router::new().route("/", get(show))
+    let describe = async || ([(CONTENT_TYPE, "application/json")], OPENAPI_DOCUMENT);
+    Handlers::new(()).add(&HOME, show).add(&OPENAPI, describe).into_router()
 }
 
 #[cfg(test)]

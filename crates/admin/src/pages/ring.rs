@@ -8,7 +8,6 @@ use std::sync::Arc;
 use axum::Router;
 use axum::extract::State;
 use axum::response::Response;
-use axum::routing::{any, get};
 use futures_util::future::join;
 use http::header::{HeaderValue, LOCATION};
 use http::{HeaderMap, StatusCode};
@@ -18,10 +17,14 @@ use larch_membership::{Member, ServiceKind};
 use larch_proto::OverviewRequest;
 use larch_ring::Ring;
 use larch_role::Host;
+use larch_routes::JsonRoute;
+use larch_routes::cluster::{
+    CLUSTER, COMPACTOR_RING, DISTRIBUTOR_RING, FORGET_INGESTER, FORGET_MEMBER, INDEX_GATEWAY_RING,
+    MEMBERLIST, RING, RULER_RING, RingPage, SCHEDULER_RING,
+};
 use larch_rpc::CallError;
-use larch_runtime::{json, plain};
+use larch_runtime::{Handlers, plain, success};
 use larch_types::ErrorKind;
-use serde_json::{Value, json};
 
 use super::browser::redirect_browser;
 use super::{cluster, ring_table};
@@ -33,15 +36,14 @@ pub struct RingPages {
     ingesters: Ingesters,
 }
 
-const RINGS: [(&str, ServiceKind); 7] = [
-    ("/ring", ServiceKind::Ingester),
-    ("/distributor/ring", ServiceKind::Distributor),
-    // Larch has no pattern ingesters, and their target runs an ingester.
-    ("/pattern/ring", ServiceKind::Ingester),
-    ("/scheduler/ring", ServiceKind::WorkQueue),
-    ("/indexgateway/ring", ServiceKind::Planner),
-    ("/compactor/ring", ServiceKind::Compactor),
-    ("/ruler/ring", ServiceKind::Ruler),
+/// Larch has no pattern ingesters, and their target runs an ingester. So their ring is an alias of the first.
+static RINGS: [(&JsonRoute<RingPage>, ServiceKind); 6] = [
+    (&RING, ServiceKind::Ingester),
+    (&DISTRIBUTOR_RING, ServiceKind::Distributor),
+    (&SCHEDULER_RING, ServiceKind::WorkQueue),
+    (&INDEX_GATEWAY_RING, ServiceKind::Planner),
+    (&COMPACTOR_RING, ServiceKind::Compactor),
+    (&RULER_RING, ServiceKind::Ruler),
 ];
 
 const NO_DISTRIBUTORS: &str = "Every distributor grants the whole rate (ingestion_rate_strategy: local), so that \
@@ -56,22 +58,24 @@ impl RingPages {
     }
 
     pub fn routes(self) -> Router {
-        let mut router = Router::new()
-            .route("/memberlist", any(memberlist))
-            .route("/larch/api/v1/cluster", get(whole_cluster));
-        for (path, kind) in RINGS {
+        let mut handlers =
+            Handlers::new(Arc::new(self)).add(&MEMBERLIST, memberlist).add(&CLUSTER, whole_cluster);
+        for (route, kind) in RINGS {
             let show = async move |State(pages): State<Arc<Self>>, headers: HeaderMap| {
-                pages.page(kind, &headers).await
+                pages.page(route, kind, &headers).await
             };
-            let forget = async move |State(pages): State<Arc<Self>>, uri: http::Uri, form: bytes::Bytes| {
-                forget_response(pages.forget(kind, &form, uri.query().unwrap_or_default()).await)
-            };
-            router = router.route(path, get(show).post(forget));
+            handlers = handlers.add(route, show);
         }
-        router.with_state(Arc::new(self))
+        for (route, is_ingester) in [(&FORGET_INGESTER, true), (&FORGET_MEMBER, false)] {
+            let forget = async move |State(pages): State<Arc<Self>>, uri: http::Uri, form: bytes::Bytes| {
+                forget_response(pages.forget(is_ingester, &form, uri.query().unwrap_or_default()).await)
+            };
+            handlers = handlers.add(route, forget);
+        }
+        handlers.into_router()
     }
 
-    async fn page(&self, kind: ServiceKind, headers: &HeaderMap) -> Response {
+    async fn page(&self, route: &JsonRoute<RingPage>, kind: ServiceKind, headers: &HeaderMap) -> Response {
         let settings = &self.host.settings;
         if let Some(redirect) = redirect_browser(&settings.server, CLUSTER_VIEW, headers) {
             return redirect;
@@ -83,13 +87,14 @@ impl RingPages {
             }
             ServiceKind::Ingester => {
                 let (entries, blockers) = self.ask_ingesters().await;
-                let mut summary = json!({"replication_factor": settings.common.replication_factor});
-                if settings.has_cluster() {
-                    summary["stop_blockers"] = blockers.into();
-                }
-                self.respond(&entries, summary)
+                let page = RingPage {
+                    replication_factor: Some(settings.common.replication_factor.into()),
+                    stop_blockers: settings.has_cluster().then_some(blockers),
+                    ..self.list(&entries)
+                };
+                success(route, &page)
             }
-            _ => self.respond(&self.entries(kind), Value::Null),
+            _ => success(route, &self.list(&self.entries(kind))),
         }
     }
 
@@ -110,19 +115,20 @@ impl RingPages {
     }
 
     /// `POST /ring` with `forget=<id>`. As in Loki, an unknown member is no error.
-    async fn forget(&self, kind: ServiceKind, body: &[u8], query: &str) -> Result<(), CallError> {
+    async fn forget(&self, is_ingester: bool, body: &[u8], query: &str) -> Result<(), CallError> {
         let form = Form::parse(body, query)
             .map_err(|error| CallError::new(ErrorKind::Invalid, error.to_string()))?;
         let Ok(node) = form.get("forget").parse() else { return Ok(()) };
-        if kind == ServiceKind::Ingester && self.host.settings.has_cluster() {
+        if is_ingester && self.host.settings.has_cluster() {
             forget(&self.ingesters, node, form.get("accept_loss") == "true").await?;
         }
         self.host.members.forget(node);
         Ok(())
     }
 
-    fn respond(&self, entries: &[RingEntry], summary: Value) -> Response {
-        json(StatusCode::OK, &ring_table::to_json(entries, summary, self.host.env.clock.now()))
+    fn list(&self, entries: &[RingEntry]) -> RingPage {
+        let members = entries.iter().map(ring_table::show_member).collect();
+        RingPage { members, now: self.host.env.clock.now().to_string(), ..RingPage::default() }
     }
 
     fn entries(&self, kind: ServiceKind) -> Vec<RingEntry> {
@@ -166,7 +172,7 @@ async fn memberlist(State(pages): State<Arc<RingPages>>, headers: HeaderMap) -> 
         return plain(StatusCode::OK, "This instance doesn't use memberlist.\n");
     }
     let entries: Vec<RingEntry> = ServiceKind::ALL.into_iter().flat_map(|kind| pages.entries(kind)).collect();
-    pages.respond(&entries, Value::Null)
+    success(&MEMBERLIST, &pages.list(&entries))
 }
 
 async fn whole_cluster(State(pages): State<Arc<RingPages>>) -> Response {
@@ -175,5 +181,5 @@ async fn whole_cluster(State(pages): State<Arc<RingPages>>) -> Response {
     let ((ingesters, blockers), overviews) =
         join(pages.ask_ingesters(), host.overviews(&ServiceKind::ALL, &request)).await;
     let processes = list_processes(overviews, ingesters, |member| pages.entry(member));
-    json(StatusCode::OK, &cluster::to_json(host, &processes, &blockers))
+    success(&CLUSTER, &cluster::describe(host, &processes, &blockers))
 }

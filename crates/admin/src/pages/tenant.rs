@@ -7,15 +7,16 @@ use std::sync::Arc;
 use axum::Router;
 use axum::extract::State;
 use axum::response::Response;
-use axum::routing::get;
 use http::{Extensions, HeaderMap, StatusCode};
 use larch_limits::{LimitsSettings, RateStrategy};
 use larch_membership::ServiceKind;
 use larch_proto::{OverviewRequest, OverviewResponse, RefusedLines};
 use larch_role::{Host, MemberOverview};
-use larch_runtime::{json, plain};
+use larch_routes::cluster::{
+    TENANT, TenantIngestion, TenantRefusal, TenantRetention, TenantRuleGroups, TenantState, TenantStreams,
+};
+use larch_runtime::{Handlers, plain, success};
 use larch_types::{TenantId, Timestamp};
-use serde_json::{Value, json};
 use tracing::Span;
 
 const ASKED: [ServiceKind; 3] = [ServiceKind::Distributor, ServiceKind::Ingester, ServiceKind::Ruler];
@@ -23,7 +24,7 @@ const ASKED: [ServiceKind; 3] = [ServiceKind::Distributor, ServiceKind::Ingester
 const BYTES_PER_MB: f64 = 1_048_576.0;
 
 pub fn tenant_page(host: &Host) -> Router {
-    Router::new().route("/larch/api/v1/tenant", get(show)).with_state(Arc::new(host.clone()))
+    Handlers::new(Arc::new(host.clone())).add(&TENANT, show).into_router()
 }
 
 async fn show(State(host): State<Arc<Host>>, headers: HeaderMap, extensions: Extensions) -> Response {
@@ -35,7 +36,7 @@ async fn show(State(host): State<Arc<Host>>, headers: HeaderMap, extensions: Ext
         ),
         Ok(access) => {
             Span::current().record("tenant", access.tenant.as_str());
-            json(StatusCode::OK, &describe(&host, &access.tenant).await)
+            success(&TENANT, &describe(&host, &access.tenant).await)
         }
         Err(error) => {
             let status = StatusCode::from_u16(error.kind().http()).unwrap_or(StatusCode::BAD_REQUEST);
@@ -44,7 +45,7 @@ async fn show(State(host): State<Arc<Host>>, headers: HeaderMap, extensions: Ext
     }
 }
 
-async fn describe(host: &Host, tenant: &TenantId) -> Value {
+async fn describe(host: &Host, tenant: &TenantId) -> TenantState {
     let request = OverviewRequest { tenant: Some(tenant.clone()), lists_tenants: false };
     let overviews = host.overviews(&ASKED, &request).await;
     let answers: Vec<&OverviewResponse> = overviews.iter().flat_map(|overview| &overview.answer).collect();
@@ -55,29 +56,29 @@ async fn describe(host: &Host, tenant: &TenantId) -> Value {
     let expires = host.limits.is_retention_enabled();
     let retention =
         Some(limits.retention_period.to_std().as_secs()).filter(|seconds| expires && *seconds > 0);
-    json!({
-        "tenant": tenant.as_str(),
-        "ingestion": {
-            "bytes_per_second": answers.iter().map(|answer| answer.bytes_per_second).fold(0.0, |a, b| a + b),
-            "lines_per_second": answers.iter().map(|answer| answer.lines_per_second).fold(0.0, |a, b| a + b),
-            "limit_bytes_per_second": rate_limit(&limits, count(ServiceKind::Distributor)),
+    TenantState {
+        tenant: tenant.to_string(),
+        ingestion: TenantIngestion {
+            bytes_per_second: answers.iter().map(|answer| answer.bytes_per_second).fold(0.0, |a, b| a + b),
+            lines_per_second: answers.iter().map(|answer| answer.lines_per_second).fold(0.0, |a, b| a + b),
+            limit_bytes_per_second: rate_limit(&limits, count(ServiceKind::Distributor)),
         },
-        "streams": {
-            "active": answers.iter().map(|answer| answer.active_streams).fold(0, u64::saturating_add),
-            "limit": stream_limit(&limits, count(ServiceKind::Ingester)),
+        streams: TenantStreams {
+            active: answers.iter().map(|answer| answer.active_streams).fold(0, u64::saturating_add),
+            limit: stream_limit(&limits, count(ServiceKind::Ingester)),
         },
-        "rule_groups": {
-            "count": groups.len(),
-            "limit": Some(limits.ruler_max_rule_groups_per_tenant).filter(|limit| *limit > 0),
-            "alert_history": answers.iter().any(|answer| answer.writes_alert_history),
+        rule_groups: TenantRuleGroups {
+            count: groups.len(),
+            limit: Some(u64::from(limits.ruler_max_rule_groups_per_tenant)).filter(|limit| *limit > 0),
+            alert_history: answers.iter().any(|answer| answer.writes_alert_history),
         },
-        "retention": {
-            "seconds": retention,
-            "stream_rules": if expires { limits.retention_stream.len() } else { 0 },
+        retention: TenantRetention {
+            seconds: retention,
+            stream_rules: if expires { limits.retention_stream.len() } else { 0 },
         },
-        "refusals": Vec::from_iter(merge_refusals(&answers).iter().map(show_refusal)),
-        "warnings": Vec::from_iter(overviews.iter().filter_map(MemberOverview::warning)),
-    })
+        refusals: Vec::from_iter(merge_refusals(&answers).iter().map(show_refusal)),
+        warnings: Vec::from_iter(overviews.iter().filter_map(MemberOverview::warning)),
+    }
 }
 
 fn rate_limit(limits: &LimitsSettings, distributors: u64) -> f64 {
@@ -112,12 +113,12 @@ fn merge_refusals(answers: &[&OverviewResponse]) -> Vec<RefusedLines> {
     merged
 }
 
-fn show_refusal(refused: &RefusedLines) -> Value {
-    json!({
-        "reason": refused.reason,
-        "lines": refused.lines,
-        "bytes": refused.bytes,
-        "last_time": Timestamp::from_nanos(refused.last_time_ns).to_string(),
-        "last_error": refused.last_error,
-    })
+fn show_refusal(refused: &RefusedLines) -> TenantRefusal {
+    TenantRefusal {
+        reason: refused.reason.clone(),
+        lines: refused.lines,
+        bytes: refused.bytes,
+        last_time: Timestamp::from_nanos(refused.last_time_ns).to_string(),
+        last_error: refused.last_error.clone(),
+    }
 }

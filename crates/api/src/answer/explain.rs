@@ -3,10 +3,13 @@
 use std::time::Duration;
 
 use larch_proto::{AnswerPath, QueryStatistics};
+use larch_routes::Nanos;
+use larch_routes::answer::{
+    Explanation, PieceIngesters, PiecePlan, PieceReads, PieceReport, PieceRows, PieceTimes,
+};
 use larch_types::Timestamp;
 
-use super::numbers::whole;
-use super::strings::{Escaping, string, string_array};
+use super::declared::to_text;
 use crate::request::Form;
 
 /// One piece of a query.
@@ -48,116 +51,65 @@ const fn path_name(path: AnswerPath) -> &'static str {
 }
 
 pub(super) fn explain(out: &mut Vec<u8>, pieces: &[ExplainedPiece]) {
-    out.extend_from_slice(b"{\"pieces\":[");
-    for (index, piece) in pieces.iter().enumerate() {
-        if index > 0 {
-            out.push(b',');
-        }
-        write_piece(out, piece);
-    }
-    out.extend_from_slice(b"]}");
+    let explanation = Explanation { pieces: pieces.iter().map(report).collect() };
+    out.extend_from_slice(to_text(&explanation).as_bytes());
 }
 
-fn write_piece(out: &mut Vec<u8>, piece: &ExplainedPiece) {
-    out.extend_from_slice(b"{\"question\":");
-    string(out, piece.question.as_bytes(), Escaping::Plain);
-    out.extend_from_slice(b",\"query\":");
-    string(out, piece.query.as_bytes(), Escaping::Plain);
-    for (name, time) in [(",\"start\":\"", piece.start), ("\",\"end\":\"", piece.end)] {
-        out.extend_from_slice(name.as_bytes());
-        whole(out, time.nanos());
-    }
-    out.extend_from_slice(b"\",\"shard\":");
-    match piece.shard {
-        None => out.extend_from_slice(b"null"),
-        Some((index, count)) => string(out, format!("{index}_of_{count}").as_bytes(), Escaping::Plain),
-    }
-    out.extend_from_slice(b",\"path\":");
-    string(out, path_name(piece.path).as_bytes(), Escaping::Plain);
-    out.extend_from_slice(b",\"why_not_faster\":");
-    string_array(out, &piece.reasons);
-    for (name, figures) in groups(piece) {
-        if name != TIMES && !piece.shows_scans {
-            continue;
-        }
-        out.extend_from_slice(b",\"");
-        out.extend_from_slice(name.as_bytes());
-        out.extend_from_slice(b"\":{");
-        for (index, (name, figure)) in figures.into_iter().enumerate() {
-            out.extend_from_slice(if index == 0 { b"\"" } else { b",\"" });
-            out.extend_from_slice(name.as_bytes());
-            out.extend_from_slice(b"\":");
-            whole(out, figure);
-        }
-        out.push(b'}');
-    }
-    out.push(b'}');
-}
-
-const TIMES: &str = "nanoseconds";
-
-type Figures = Vec<(&'static str, u64)>;
-
-/// All counters of a piece, by group. The plan narrows chunks down in steps; the difference between
-/// two steps is the number of skipped chunks.
-fn groups(piece: &ExplainedPiece) -> [(&'static str, Figures); 5] {
+fn report(piece: &ExplainedPiece) -> PieceReport {
     let cost = &piece.cost;
-    let skipped = |before: u64, behind: u64| before.saturating_sub(behind);
-    let planned = cost.chunks_planned;
-    let queued = u64::try_from(piece.queued.as_nanos()).unwrap_or(u64::MAX);
-    [
-        (
-            "ingesters",
-            vec![
-                ("asked", cost.ingesters_asked),
-                ("batches", cost.ingester_batches),
-                ("rows", cost.ingester_rows),
-                ("bytes", cost.ingester_bytes),
-            ],
-        ),
-        (
-            "plan",
-            vec![
-                ("segments", cost.segments_in_range),
-                ("segments_with_chunks", cost.segments_planned),
-                ("chunks", cost.chunks_of_segments),
-                ("skipped_by_time", skipped(cost.chunks_of_segments, cost.chunks_in_time)),
-                ("skipped_by_streams", skipped(cost.chunks_in_time, cost.chunks_of_streams)),
-                ("skipped_by_filters", skipped(cost.chunks_of_streams, planned)),
-                ("planned", planned),
-                ("skipped_by_limit", skipped(planned, cost.chunks_read)),
-            ],
-        ),
-        (
-            "read",
-            vec![
-                ("chunks", cost.chunks_read),
-                ("pages", cost.pages_read),
-                ("bytes", cost.page_bytes),
-                ("pages_from_cache", cost.pages_from_cache),
-                ("bytes_from_cache", cost.page_bytes_from_cache),
-                ("decompressed_bytes", cost.decompressed_bytes),
-            ],
-        ),
-        (
-            "rows",
-            vec![
-                ("looked_at", cost.rows),
-                ("after_filters", cost.rows_after_filters),
-                ("duplicates", cost.duplicate_rows),
-            ],
-        ),
-        (
-            TIMES,
-            vec![
-                ("queued", queued),
-                ("waited", cost.wait_ns),
-                ("planned", cost.plan_ns),
-                ("fetched", cost.fetch_ns),
-                ("run", cost.run_ns),
-            ],
-        ),
-    ]
+    let ingesters = PieceIngesters {
+        asked: cost.ingesters_asked,
+        batches: cost.ingester_batches,
+        rows: cost.ingester_rows,
+        bytes: cost.ingester_bytes,
+    };
+    let read = PieceReads {
+        chunks: cost.chunks_read,
+        pages: cost.pages_read,
+        bytes: cost.page_bytes,
+        pages_from_cache: cost.pages_from_cache,
+        bytes_from_cache: cost.page_bytes_from_cache,
+        decompressed_bytes: cost.decompressed_bytes,
+    };
+    let rows = PieceRows {
+        looked_at: cost.rows,
+        after_filters: cost.rows_after_filters,
+        duplicates: cost.duplicate_rows,
+    };
+    PieceReport {
+        question: piece.question.to_owned(),
+        query: piece.query.clone(),
+        start: Nanos(piece.start),
+        end: Nanos(piece.end),
+        shard: piece.shard.map(|(index, count)| format!("{index}_of_{count}")),
+        path: path_name(piece.path).to_owned(),
+        why_not_faster: piece.reasons.clone(),
+        ingesters: piece.shows_scans.then_some(ingesters),
+        plan: piece.shows_scans.then(|| plan(cost)),
+        read: piece.shows_scans.then_some(read),
+        rows: piece.shows_scans.then_some(rows),
+        nanoseconds: PieceTimes {
+            queued: u64::try_from(piece.queued.as_nanos()).unwrap_or(u64::MAX),
+            waited: cost.wait_ns,
+            planned: cost.plan_ns,
+            fetched: cost.fetch_ns,
+            run: cost.run_ns,
+        },
+    }
+}
+
+/// The difference between two steps of the plan is the number of skipped chunks.
+fn plan(cost: &QueryStatistics) -> PiecePlan {
+    PiecePlan {
+        segments: cost.segments_in_range,
+        segments_with_chunks: cost.segments_planned,
+        chunks: cost.chunks_of_segments,
+        skipped_by_time: cost.chunks_of_segments.saturating_sub(cost.chunks_in_time),
+        skipped_by_streams: cost.chunks_in_time.saturating_sub(cost.chunks_of_streams),
+        skipped_by_filters: cost.chunks_of_streams.saturating_sub(cost.chunks_planned),
+        planned: cost.chunks_planned,
+        skipped_by_limit: cost.chunks_planned.saturating_sub(cost.chunks_read),
+    }
 }
 
 #[cfg(test)]

@@ -1,16 +1,19 @@
-//! Responses with labels, series, statistics, volumes, patterns, detected labels and fields.
+//! Responses with labels, series, statistics, volumes and patterns.
 
 use larch_logql::LabelSet;
 use larch_proto::{Estimate, PatternSeries};
+use larch_routes::answer::Success;
+use larch_routes::explore::{PATTERNS, Pattern, Patterns};
+use larch_routes::labels::{INDEX_STATS, IndexStats};
 use larch_types::{Labels, Timestamp};
-use serde_json::{Map, Value};
 
 use super::Statistics;
 use super::body::{Envelope, JsonBody};
+use super::declared::write_value;
 use super::label_text::object;
-use super::numbers::{seconds, whole};
+use super::numbers::seconds;
 use super::statistics::{Fractions, statistics};
-use super::strings::{Escaping, json_string, string_array};
+use super::strings::{Escaping, json_string};
 
 /// One series of a volume response.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -18,24 +21,6 @@ pub struct Volume {
     pub labels: LabelSet,
     /// In order of time.
     pub bytes: Vec<(Timestamp, u64)>,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct DetectedLabel {
-    pub label: String,
-    pub cardinality: u64,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct DetectedField {
-    pub label: String,
-    /// Type name such as `int` or `string`.
-    pub kind: &'static str,
-    pub cardinality: u64,
-    /// Empty for structured metadata.
-    pub parsers: Vec<&'static str>,
-    /// Path of the field in a JSON line. Empty for other formats.
-    pub json_path: Vec<String>,
 }
 
 /// Names of labels, or values of a label. An empty list is omitted, as in Loki.
@@ -64,39 +49,19 @@ pub fn series(sets: Vec<Labels>) -> JsonBody {
     })
 }
 
-/// The answer of `format_query`: the formatted query, or the parse error.
-pub fn format_answer(formatted: Result<&str, &str>) -> Vec<u8> {
-    let (status, key, text) = match formatted {
-        Ok(query) => ("success", "data", query),
-        Err(error) => ("invalid-query", "error", error),
-    };
-    let mut out = format!("{{\"status\":\"{status}\"").into_bytes();
-    if !text.is_empty() {
-        out.extend_from_slice(format!(",\"{key}\":").as_bytes());
-        json_string(&mut out, text);
-    }
-    out.extend_from_slice(b"}\n");
-    out
-}
-
 /// The answer of `index/stats`.
-pub fn index_statistics(stats: &Estimate) -> Vec<u8> {
-    let mut out = Vec::new();
-    estimate(&mut out, stats);
-    out.push(b'\n');
-    out
+pub fn index_statistics(stats: &Estimate) -> JsonBody {
+    JsonBody::of(&INDEX_STATS, &index_stats(stats))
 }
 
-fn estimate(out: &mut Vec<u8>, stats: &Estimate) {
-    let Estimate { streams, chunks, bytes, rows } = stats;
-    let text = format!("{{\"streams\":{streams},\"chunks\":{chunks},\"bytes\":{bytes},\"entries\":{rows}}}");
-    out.extend_from_slice(text.as_bytes());
+fn index_stats(&Estimate { streams, chunks, bytes, rows }: &Estimate) -> IndexStats {
+    IndexStats { streams, chunks, bytes, rows }
 }
 
 /// The answer of `index/shards`: always a single shard with all streams.
 pub fn shards(stats: &Estimate) -> Vec<u8> {
     let mut out = b"{\"shards\":[{\"bounds\":{\"min\":0,\"max\":18446744073709551615},\"stats\":".to_vec();
-    estimate(&mut out, stats);
+    write_value(&mut out, &index_stats(stats));
     out.extend_from_slice(b"}],\"statistics\":");
     statistics(&mut out, &Statistics::default(), Fractions::Shortest);
     out.extend_from_slice(b",\"chunkGroups\":null}\n");
@@ -128,82 +93,11 @@ pub fn volumes(series: &[Volume]) -> Vec<u8> {
 }
 
 /// The answer of `patterns`, in the given order.
-pub fn patterns(found: &[PatternSeries]) -> Vec<u8> {
-    let mut out = b"{\"status\":\"success\",\"data\":[".to_vec();
-    for (index, pattern) in found.iter().enumerate() {
-        out.extend_from_slice(if index == 0 { b"{\"pattern\":" } else { b",{\"pattern\":" });
-        json_string(&mut out, &pattern.text);
-        out.extend_from_slice(b",\"level\":");
-        json_string(&mut out, &pattern.level);
-        out.extend_from_slice(b",\"samples\":[");
-        for (index, (start, rows)) in pattern.counts.iter().enumerate() {
-            let second = start.nanos().div_euclid(1_000_000_000);
-            let separator = if index == 0 { "" } else { "," };
-            out.extend_from_slice(format!("{separator}[{second},{rows}]").as_bytes());
-        }
-        out.extend_from_slice(b"]}");
+pub fn patterns(found: Vec<PatternSeries>) -> JsonBody {
+    let sample = |(start, rows): (Timestamp, u64)| (start.nanos().div_euclid(1_000_000_000), rows);
+    let mut all = Vec::with_capacity(found.len());
+    for PatternSeries { text, level, counts } in found {
+        all.push(Pattern { text, level, samples: counts.into_iter().map(sample).collect() });
     }
-    out.extend_from_slice(b"]}\n");
-    out
-}
-
-pub fn detected_labels(labels: &[DetectedLabel]) -> Vec<u8> {
-    let mut out = b"{".to_vec();
-    for (index, found) in labels.iter().enumerate() {
-        out.extend_from_slice(if index == 0 { b"\"detectedLabels\":[{\"label\":" } else { b",{\"label\":" });
-        json_string(&mut out, &found.label);
-        out.extend_from_slice(b",\"cardinality\":");
-        whole(&mut out, found.cardinality);
-        out.push(b'}');
-    }
-    out.extend_from_slice(if labels.is_empty() { b"}\n" } else { b"]}\n" });
-    out
-}
-
-/// The answer of `detected_fields`. It repeats the limit of the request.
-pub fn detected_fields(fields: &[DetectedField], limit: u32) -> Vec<u8> {
-    if fields.is_empty() {
-        return b"{}\n".to_vec();
-    }
-    let mut out = b"{\"fields\":[".to_vec();
-    for (index, field) in fields.iter().enumerate() {
-        out.extend_from_slice(if index == 0 { b"{\"label\":" } else { b",{\"label\":" });
-        json_string(&mut out, &field.label);
-        let text = format!(",\"type\":\"{}\",\"cardinality\":{},\"parsers\":", field.kind, field.cardinality);
-        out.extend_from_slice(text.as_bytes());
-        if field.parsers.is_empty() {
-            out.extend_from_slice(b"null");
-        } else {
-            string_array(&mut out, &field.parsers);
-        }
-        if !field.json_path.is_empty() {
-            out.extend_from_slice(b",\"jsonPath\":");
-            string_array(&mut out, &field.json_path);
-        }
-        out.push(b'}');
-    }
-    out.extend_from_slice(format!("],\"limit\":{limit}}}\n").as_bytes());
-    out
-}
-
-/// The answer of `detected_field/{name}/values`.
-pub fn detected_values(values: &[String], limit: u32) -> Vec<u8> {
-    if values.is_empty() {
-        return b"{}\n".to_vec();
-    }
-    let mut out = b"{\"values\":".to_vec();
-    string_array(&mut out, values);
-    out.extend_from_slice(format!(",\"limit\":{limit}}}\n").as_bytes());
-    out
-}
-
-/// The answer of `drilldown-limits`. Grafana shows patterns only with `pattern_ingester_enabled`.
-pub fn drilldown_limits(limits: Map<String, Value>, version: &str) -> Vec<u8> {
-    let mut answer = Map::new();
-    answer.insert("limits".to_owned(), Value::Object(limits));
-    answer.insert("pattern_ingester_enabled".to_owned(), Value::Bool(true));
-    answer.insert("version".to_owned(), Value::String(version.to_owned()));
-    let mut out = Value::Object(answer).to_string().into_bytes();
-    out.push(b'\n');
-    out
+    JsonBody::of(&PATTERNS, &Patterns { status: Success::Success, data: Some(all) })
 }

@@ -8,6 +8,7 @@ use larch_types::{Timestamp, write_canonical};
 
 use super::Statistics;
 use super::body::{Envelope, GroupFormat, JsonBody};
+use super::declared::begin_answer;
 use super::label_text::{object, pairs};
 use super::numbers::whole;
 use super::statistics::{Fractions, statistics};
@@ -125,13 +126,8 @@ fn sorted(mut labels: Vec<Pair>) -> Vec<Pair> {
 
 /// The answer of `query_range` and `query`.
 pub fn logs(rows: LogRows, flags: &EncodingFlags, stats: &Statistics, warnings: &[String]) -> JsonBody {
-    let mut begin = b"{\"status\":\"success\",".to_vec();
-    if !warnings.is_empty() {
-        begin.extend_from_slice(b"\"warnings\":");
-        string_array(&mut begin, warnings);
-        begin.push(b',');
-    }
-    begin.extend_from_slice(b"\"data\":{\"resultType\":\"streams\",");
+    let mut begin = begin_answer(warnings);
+    begin.extend_from_slice(b"{\"resultType\":\"streams\",");
     if !flags.as_slice().is_empty() {
         begin.extend_from_slice(b"\"encodingFlags\":");
         string_array(&mut begin, flags.as_slice());

@@ -1,9 +1,9 @@
-//! Responses of the read endpoints. The JSON is written directly, without a tree of values. Some clients read it
-//! in one pass and rely on the order of its keys.
+//! Responses of the read endpoints. Large ones are written directly and in parts, and tests check that they fit
+//! their declared types. Some clients read the JSON in one pass and rely on the order of its keys.
 
 mod body;
+mod declared;
 mod explain;
-mod fields;
 mod label_text;
 mod lists;
 mod logs;
@@ -15,7 +15,7 @@ mod statistics;
 mod strings;
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 
 pub(crate) use label_text::object;
 pub(crate) use numbers::whole as number;
@@ -23,12 +23,7 @@ pub(crate) use strings::{Escaping, string, string_array};
 
 pub use body::JsonBody;
 pub use explain::{ExplainedPiece, explains};
-pub use fields::{TopField, TopFields, TopValue, top_fields};
-pub use lists::{
-    DetectedField, DetectedLabel, Volume, detected_fields, detected_labels, detected_values,
-    drilldown_limits, format_answer, index_statistics, legacy_list, name_list, patterns, series, shards,
-    volumes,
-};
+pub use lists::{Volume, index_statistics, legacy_list, name_list, patterns, series, shards, volumes};
 pub use logs::{LogRows, legacy_logs, logs};
 pub use numbers::byte_text;
 pub use rows::{PageRow, RowContext, row_context, row_page};

@@ -1,8 +1,19 @@
 use bytes::Bytes;
 use larch_logql::{LabelSet, MetricAnswer, Sample, Series};
-use larch_proto::{EntryBatch, Pair, PatternSeries, QueryStatistics, ResultEntry, ResultLabels, Text};
+use larch_proto::{
+    EntryBatch, Pair, PatternSeries, QueryStatistics, ResultEntry, ResultLabels, RowPlace, Text,
+};
+use larch_routes::JsonRoute;
+use larch_routes::answer::Cost;
+use larch_routes::explore::{FIELDS, TopField, TopFields};
+use larch_routes::labels::{INDEX_SHARDS, INDEX_VOLUME, LABELS, LEGACY_LABELS, SERIES};
+use larch_routes::queries::{FORMAT_QUERY, FormattedQuery, LEGACY_QUERY, QUERY_RANGE};
+use larch_routes::rows::{CONTEXT, ROWS};
+use larch_routes::sql::SQL;
 use larch_types::{Labels, Timestamp};
 use proptest::prelude::*;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::*;
@@ -289,14 +300,26 @@ fn lists() {
         "{\"status\":\"success\",\"data\":[{\"a\":\"1\",\"b\":\"2\"},{}]}\n"
     );
     assert_eq!(text(all(series(Vec::new()))), "{\"status\":\"success\",\"data\":[]}\n");
-    assert_eq!(text(format_answer(Ok("{a=\"b\"}"))), "{\"status\":\"success\",\"data\":\"{a=\\\"b\\\"}\"}\n");
-    assert_eq!(text(format_answer(Err("no"))), "{\"status\":\"invalid-query\",\"error\":\"no\"}\n");
+    let formatted = |answer| text(all(JsonBody::of(&FORMAT_QUERY, &answer)));
+    let data = "{a=\"b\"}".to_owned();
+    assert_eq!(
+        formatted(FormattedQuery::Success { data }),
+        "{\"status\":\"success\",\"data\":\"{a=\\\"b\\\"}\"}\n"
+    );
+    let error = "no".to_owned();
+    assert_eq!(
+        formatted(FormattedQuery::InvalidQuery { error }),
+        "{\"status\":\"invalid-query\",\"error\":\"no\"}\n"
+    );
 }
 
 #[test]
 fn statistics_and_volumes() {
     let estimate = larch_proto::Estimate { streams: 1, chunks: 2, rows: 3, bytes: 4 };
-    assert_eq!(text(index_statistics(&estimate)), "{\"streams\":1,\"chunks\":2,\"bytes\":4,\"entries\":3}\n");
+    assert_eq!(
+        text(all(index_statistics(&estimate))),
+        "{\"streams\":1,\"chunks\":2,\"bytes\":4,\"entries\":3}\n"
+    );
     let shards: Value = serde_json::from_slice(&shards(&estimate)).unwrap();
     assert_eq!(shards["shards"][0]["bounds"]["max"], json!(u64::MAX));
     assert_eq!(shards["chunkGroups"], Value::Null);
@@ -323,7 +346,7 @@ fn statistics_and_volumes() {
 }
 
 #[test]
-fn patterns_and_detected() {
+fn patterns_are_escaped_as_in_go() {
     let pattern = PatternSeries {
         text: "order <_> accepted".to_owned(),
         level: "info".to_owned(),
@@ -333,39 +356,103 @@ fn patterns_and_detected() {
         r#"{"status":"success","data":[{"pattern":"order \u003c_\u003e accepted","level":"info","#,
         r#""samples":[[10,120],[20,117]]}]}"#
     );
-    assert_eq!(text(patterns(&[pattern])), format!("{want}\n"));
-    assert_eq!(text(patterns(&[])), "{\"status\":\"success\",\"data\":[]}\n");
-    let label = |label: &str, cardinality| DetectedLabel { label: label.to_owned(), cardinality };
-    let want = r#"{"detectedLabels":[{"label":"a","cardinality":4},{"label":"b","cardinality":23}]}"#;
-    assert_eq!(text(detected_labels(&[label("a", 4), label("b", 23)])), format!("{want}\n"));
-    assert_eq!(text(detected_labels(&[])), "{}\n");
-    let fields = [
-        DetectedField {
-            label: "user_id".to_owned(),
-            kind: "int",
-            cardinality: 9,
-            parsers: vec!["json"],
-            json_path: vec!["user".to_owned(), "id".to_owned()],
-        },
-        DetectedField {
-            label: "detected_level".to_owned(),
-            kind: "string",
-            cardinality: 3,
-            parsers: Vec::new(),
+    assert_eq!(text(all(patterns(vec![pattern]))), format!("{want}\n"));
+    assert_eq!(text(all(patterns(Vec::new()))), "{\"status\":\"success\",\"data\":[]}\n");
+}
+
+/// Decodes a response as the type of its route, which must write the same JSON again.
+#[track_caller]
+pub(crate) fn check_fit<T: Serialize + DeserializeOwned>(_: &JsonRoute<T>, written: &[u8]) {
+    fn same_numbers(value: &mut Value) {
+        match value {
+            Value::Number(number) => *value = number.as_f64().into(),
+            Value::Array(items) => items.iter_mut().for_each(same_numbers),
+            Value::Object(members) => members.values_mut().for_each(same_numbers),
+            _ => {}
+        }
+    }
+    let mut want: Value = serde_json::from_slice(written).unwrap();
+    let mut again = json!(serde_json::from_slice::<T>(written).unwrap());
+    // The type of `data` leaves the cost out.
+    if want["data"].is_object() {
+        let cost = json!(Cost::deserialize(&want["data"]).unwrap());
+        again["data"].as_object_mut().unwrap().extend(cost.as_object().unwrap().clone());
+    }
+    same_numbers(&mut want);
+    same_numbers(&mut again);
+    assert_eq!(again, want);
+}
+
+#[test]
+fn streamed_answers_fit_their_declared_types() {
+    let at = Timestamp::from_millis(1500);
+    let piece = ExplainedPiece {
+        question: "logs",
+        query: String::new(),
+        start: at,
+        end: at,
+        shard: None,
+        path: larch_proto::AnswerPath::Rows,
+        reasons: Vec::new(),
+        cost: QueryStatistics::default(),
+        shows_scans: true,
+        queued: std::time::Duration::ZERO,
+    };
+    let explained = Statistics { explained: Some(vec![piece]), ..Statistics::default() };
+    for (stats, warnings) in [(&Statistics::default(), &[][..]), (&explained, &["lost".to_owned()][..])] {
+        for flags in [flags(""), flags("categorize-labels")] {
+            check_fit(&QUERY_RANGE, &all(logs(rows(flags.categorizes()), &flags, stats, warnings)));
+        }
+        check_fit(&LEGACY_QUERY, &all(legacy_logs(rows(false), stats)));
+        let labels = labels(&[("a", "b")]);
+        let matrix = MetricAnswer::Matrix(vec![Series { labels: labels.clone(), points: vec![(at, 0.5)] }]);
+        for answer in
+            [matrix, MetricAnswer::Vector(vec![Sample { labels, value: 1.0 }]), MetricAnswer::Scalar(2.0)]
+        {
+            check_fit(&QUERY_RANGE, &all(metric(answer, at, stats, warnings)));
+        }
+        let place = RowPlace::from_bytes(&[0; RowPlace::BYTES]);
+        let page = PageRow::of_batch(EntryBatch { places: vec![place; 4], ..batch() }).unwrap();
+        for row in [None, page.first().cloned()] {
+            check_fit(
+                &ROWS,
+                &all(row_page(page.clone(), row.as_ref().map(|row| row.place), stats, warnings)),
+            );
+            let context = RowContext { before: page.clone(), row, after: Vec::new() };
+            check_fit(&CONTEXT, &all(row_context(&context, stats, warnings)));
+        }
+        let table = br#""columns":[{"name":"n","type":"integer"}],"rows":[[1]]"#;
+        check_fit(&SQL, &all(sql_table(table.to_vec(), stats, warnings)));
+        let field = TopField {
+            name: "<a>".to_owned(),
+            kind: "int".to_owned(),
+            sources: Vec::new(),
             json_path: Vec::new(),
-        },
-    ];
-    let want = concat!(
-        r#"{"fields":[{"label":"user_id","type":"int","cardinality":9,"parsers":["json"],"jsonPath":["user","id"]},"#,
-        r#"{"label":"detected_level","type":"string","cardinality":3,"parsers":null}],"limit":1000}"#
-    );
-    assert_eq!(text(detected_fields(&fields, 1000)), format!("{want}\n"));
-    assert_eq!(text(detected_fields(&[], 1000)), "{}\n");
-    assert_eq!(text(detected_values(&["GET".to_owned()], 7)), "{\"values\":[\"GET\"],\"limit\":7}\n");
-    assert_eq!(text(detected_values(&[], 7)), "{}\n");
-    let limits = serde_json::Map::from_iter([("query_timeout".to_owned(), json!("1m"))]);
-    let want = r#"{"limits":{"query_timeout":"1m"},"pattern_ingester_enabled":true,"version":"3.7.0"}"#;
-    assert_eq!(text(drilldown_limits(limits, "3.7.0")), format!("{want}\n"));
+            rows: 1,
+            cardinality: None,
+            max_error: 2,
+            baseline_rows: None,
+            baseline_max_error: None,
+            values: Vec::new(),
+        };
+        let top = TopFields { is_incomplete: false, rows: 1, baseline_rows: None, fields: vec![field; 2] };
+        check_fit(&FIELDS, &all(JsonBody::of_result(&FIELDS, top, |top| &mut top.fields, stats, warnings)));
+    }
+}
+
+#[test]
+fn streamed_lists_fit_their_declared_types() {
+    for names in [Vec::new(), vec!["app".to_owned()]] {
+        check_fit(&LABELS, &all(name_list(names.clone())));
+        check_fit(&LEGACY_LABELS, &all(legacy_list(names)));
+    }
+    check_fit(&SERIES, &all(series(vec![Labels::from_pairs([("a", "1")]).unwrap()])));
+    check_fit(&INDEX_SHARDS, &shards(&larch_proto::Estimate::default()));
+    for points in [1, 2] {
+        let volume =
+            Volume { labels: LabelSet::from_pairs([("a", "b")]), bytes: vec![(Timestamp::EPOCH, 5); points] };
+        check_fit(&INDEX_VOLUME, &volumes(&[volume]));
+    }
 }
 
 proptest! {

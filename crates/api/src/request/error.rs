@@ -1,5 +1,6 @@
 //! Errors in the parameters of a read request, with Loki's texts.
 
+use larch_routes::Count;
 use larch_types::{ErrorKind, InvalidSpan};
 
 use super::form::InvalidForm;
@@ -48,8 +49,8 @@ pub enum ParamError {
     Time(&'static str, InvalidNumber),
     #[error("a baseline needs baseline_start and a later baseline_end")]
     Baseline,
-    #[error("{0} must be a number from 1 to {1}")]
-    NotInRange(&'static str, u32),
+    #[error("{0} must be a number from {min} to {max}", min = .1.min, max = .1.max)]
+    NotInRange(&'static str, Count),
     #[error("{0} must be {1}")]
     Choice(&'static str, &'static str),
     #[error("field has more than {0} names")]
@@ -60,8 +61,7 @@ pub enum ParamError {
     Cursor,
     #[error("cursor is missing; pass that of a row from /larch/api/v1/rows")]
     NoCursor,
-    #[error("{0} must be a number from 0 to {max}", max = u32::MAX)]
-    Neighbours(&'static str),
+
     #[error("streams must be own or all")]
     Streams,
 }

@@ -1,10 +1,8 @@
 //! The header `X-Loki-Response-Encoding-Flags`, which changes how entries are written.
 
-use http::{HeaderMap, HeaderName};
+use http::HeaderMap;
+use larch_routes::queries::{CATEGORIZE_LABELS, ENCODING_FLAGS};
 
-const HEADER: HeaderName = HeaderName::from_static("x-loki-response-encoding-flags");
-/// The only flag with an effect.
-const CATEGORIZE: &str = "categorize-labels";
 /// Responses repeat the flags, so their number is limited. Clients send one.
 const MAX_FLAGS: usize = 100;
 
@@ -14,7 +12,9 @@ pub struct EncodingFlags(Vec<String>);
 
 impl EncodingFlags {
     pub fn read(headers: &HeaderMap) -> Self {
-        let header = headers.get(HEADER).map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned());
+        let header = headers
+            .get(ENCODING_FLAGS.name)
+            .map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned());
         match header.as_deref() {
             None | Some("") => Self::default(),
             Some(text) => Self(text.split(',').take(MAX_FLAGS).map(str::to_owned).collect()),
@@ -24,7 +24,7 @@ impl EncodingFlags {
     /// Whether entries list structured metadata and parsed labels separately from the labels of their
     /// stream.
     pub fn categorizes(&self) -> bool {
-        self.0.iter().any(|flag| flag == CATEGORIZE)
+        self.0.iter().any(|flag| flag == CATEGORIZE_LABELS)
     }
 
     pub fn as_slice(&self) -> &[String] {
@@ -47,7 +47,7 @@ mod tests {
         ] {
             let flags: Vec<String> = flags.iter().map(|flag| (*flag).to_owned()).collect();
             let mut headers = HeaderMap::new();
-            headers.insert(HEADER, text.parse().unwrap());
+            headers.insert(ENCODING_FLAGS.name, text.parse().unwrap());
             let read = EncodingFlags::read(&headers);
             assert_eq!((read.as_slice(), read.categorizes()), (flags.as_slice(), categorizes), "{text}");
         }

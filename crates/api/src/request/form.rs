@@ -1,5 +1,7 @@
 //! Parameters of a request, from the URL and from a form in the body.
 
+use larch_routes::{Place, Route};
+
 /// Maximum number of parameters. Each needs more memory than its text, so the body limit is not enough.
 const MAX_PAIRS: usize = 10_000;
 
@@ -38,6 +40,16 @@ impl Form {
             pairs.push((decode_escapes(&part[..end])?, decode_escapes(value)?));
         }
         Ok(Self(pairs))
+    }
+
+    /// Keeps only the parameters that the route declares, so that no other can have an effect. `segment` is the value of
+    /// the parameter in its path.
+    #[must_use]
+    pub fn for_route(mut self, route: &Route, segment: Option<String>) -> Self {
+        let in_path = route.parameters.iter().find(|parameter| parameter.place == Place::Path);
+        self.0.retain(|(name, _)| route.takes(name) && in_path.is_none_or(|other| other.name != name));
+        self.0.extend(in_path.zip(segment).map(|(parameter, value)| (parameter.name.to_owned(), value)));
+        self
     }
 
     /// The first value, or an empty string if the parameter is missing.

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use larch_routes::explore::DETECTED;
+use larch_routes::labels::VOLUMES;
 use larch_types::{ByteSize, Span, Timestamp};
 
 use super::query::{limit, number_or, step};
@@ -63,10 +65,6 @@ pub struct DetectedFieldsRequest {
     pub limit: u32,
 }
 
-/// Default limit of detected fields.
-const DEFAULT_FIELDS: i64 = 1000;
-/// Default limit of volumes.
-const DEFAULT_VOLUMES: u32 = 100;
 /// Each name takes far more memory than its text. Clients send a few.
 const MAX_TARGET_LABELS: usize = 1000;
 /// Loki counts patterns in intervals of this length.
@@ -111,7 +109,7 @@ impl VolumeRequest {
     pub fn read(form: &Form, now: Timestamp) -> Result<Self, ParamError> {
         let bounds = Bounds::read(form, now)?.check()?;
         let limit = match number_or(form.get("limit"), 0)? {
-            0 => DEFAULT_VOLUMES,
+            0 => VOLUMES.default,
             limit if limit < 0 => return Err(ParamError::LimitNotPositive),
             limit => u32::try_from(limit).map_err(|_| ParamError::LimitOutOfRange(limit))?,
         };
@@ -154,7 +152,7 @@ impl DetectedFieldsRequest {
         let bounds = Bounds::read(form, now)?.check()?;
         let line_limit = limit(form.get("line_limit"))?;
         let given = if form.get("limit").is_empty() { form.get("field_limit") } else { form.get("limit") };
-        let fields = if given.is_empty() { DEFAULT_FIELDS } else { whole("Atoi", given)? };
+        let fields = if given.is_empty() { DETECTED.default.into() } else { whole("Atoi", given)? };
         if fields <= 0 {
             return Err(ParamError::LimitNotPositive);
         }

@@ -2,7 +2,6 @@
 //! mistake.
 
 mod error;
-mod fields;
 mod flags;
 mod form;
 mod metadata;
@@ -16,7 +15,6 @@ pub(crate) use form::decode_escapes;
 pub(crate) use query::{limit, number_or, timestamp_or};
 
 pub use error::ParamError;
-pub use fields::FieldsRequest;
 pub use flags::EncodingFlags;
 pub use form::{Form, InvalidForm};
 pub use metadata::{

@@ -1,6 +1,8 @@
 //! Parameters of range and instant queries.
 
 use larch_proto::Direction;
+use larch_routes::Count;
+use larch_routes::queries::LINES;
 use larch_types::{Span, Timestamp};
 
 use super::values::{seconds_or_duration, timestamp, whole};
@@ -8,8 +10,6 @@ use super::{Form, ParamError};
 
 /// Default of `since`.
 const DEFAULT_SINCE: Span = Span::from_hours(1);
-/// Default of `limit`.
-const DEFAULT_LIMIT: i64 = 100;
 /// Maximum number of points per series.
 const MAX_POINTS: i64 = 11_000;
 /// Number of points in a range query without `step`.
@@ -45,6 +45,26 @@ pub struct InstantRequest {
     pub direction: Direction,
 }
 
+impl Form {
+    /// Reads a number within its declared range.
+    pub fn count(&self, name: &'static str, count: Count) -> Result<u32, ParamError> {
+        let number = number_or(self.get(name), count.default.into())
+            .ok()
+            .and_then(|number| u32::try_from(number).ok());
+        number
+            .filter(|number| (count.min..=count.max).contains(number))
+            .ok_or(ParamError::NotInRange(name, count))
+    }
+
+    /// Reads a time that has no default.
+    pub fn time(&self, name: &'static str) -> Result<Option<Timestamp>, ParamError> {
+        match self.get(name) {
+            "" => Ok(None),
+            text => timestamp(text).map(Some).map_err(|error| ParamError::Time(name, error)),
+        }
+    }
+}
+
 impl Bounds {
     /// Reads `start`, `end` and `since`.
     pub fn read(form: &Form, now: Timestamp) -> Result<Self, ParamError> {
@@ -62,7 +82,8 @@ impl Bounds {
         self.end.since(self.start)
     }
 
-    pub(super) fn check(self) -> Result<Self, ParamError> {
+    /// Refuses an end before the start.
+    pub fn check(self) -> Result<Self, ParamError> {
         if self.end < self.start { Err(ParamError::EndBeforeStart) } else { Ok(self) }
     }
 }
@@ -99,7 +120,7 @@ pub(crate) fn timestamp_or(text: &str, default: Timestamp) -> Result<Timestamp, 
 
 /// Parses the number of rows of a log query.
 pub(crate) fn limit(text: &str) -> Result<u32, ParamError> {
-    let limit = number_or(text, DEFAULT_LIMIT)?;
+    let limit = number_or(text, LINES.default.into())?;
     if limit <= 0 {
         return Err(ParamError::LimitNotPositive);
     }

@@ -1,14 +1,12 @@
 //! Parameters of the endpoints with cursors.
 
 use larch_proto::{Direction, RowPlace};
+use larch_routes::rows::NEIGHBOURS;
 use larch_types::Timestamp;
 
-use super::query::{direction, limit, number_or};
+use super::query::{direction, limit};
 use super::{Bounds, Form, ParamError};
 use crate::cursor::parse_cursor;
-
-/// Default of `before` and `after`: both fit on a screen.
-const DEFAULT_NEIGHBOURS: i64 = 10;
 
 /// Parameters of `/larch/api/v1/rows`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -48,8 +46,8 @@ impl ContextRequest {
         Ok(Self {
             query: form.get("query").to_owned(),
             cursor: read_cursor(form)?.ok_or(ParamError::NoCursor)?,
-            before: read_neighbours(form, "before")?,
-            after: read_neighbours(form, "after")?,
+            before: form.count("before", NEIGHBOURS)?,
+            after: form.count("after", NEIGHBOURS)?,
             is_one_stream: match form.get("streams") {
                 "" | "own" => true,
                 "all" => false,
@@ -64,9 +62,4 @@ fn read_cursor(form: &Form) -> Result<Option<RowPlace>, ParamError> {
         "" => Ok(None),
         text => parse_cursor(text).map(Some).ok_or(ParamError::Cursor),
     }
-}
-
-fn read_neighbours(form: &Form, name: &'static str) -> Result<u32, ParamError> {
-    let count = number_or(form.get(name), DEFAULT_NEIGHBOURS).ok();
-    count.and_then(|count| u32::try_from(count).ok()).ok_or(ParamError::Neighbours(name))
 }

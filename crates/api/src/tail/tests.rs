@@ -1,9 +1,11 @@
 use expect_test::{Expect, expect};
 use larch_logql::EntryLabels;
+use larch_routes::queries::{LEGACY_TAIL, TAIL};
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
 use super::*;
+use crate::answer::tests::check_fit;
 
 const NOW: Timestamp = Timestamp::from_secs(1_790_000_000);
 
@@ -74,6 +76,11 @@ fn row(nanos: i64, line: &[u8], metadata: &[(&str, &str)], parsed: &[(&str, &str
 
 #[track_caller]
 fn check(shape: &TailShape, rows: &[LogRow], dropped: &[DroppedEntry], want: Expect) {
+    let frame = shape.frame(rows, dropped);
+    match shape {
+        TailShape::Current(_) => check_fit(&TAIL, frame.as_bytes()),
+        TailShape::Legacy => check_fit(&LEGACY_TAIL, frame.as_bytes()),
+    }
     let frame = shape.frame(rows, dropped);
     serde_json::from_str::<Value>(&frame).expect("a frame is JSON");
     want.assert_eq(&frame);

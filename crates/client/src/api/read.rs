@@ -1,14 +1,15 @@
 //! Calls that read lines, metrics of lines, and labels.
 
-use http::Request;
 use http::header::CACHE_CONTROL;
 use http::request::Builder;
+use larch_routes::labels::{LABEL_VALUES, LABELS, NameList, SERIES, SeriesList};
+use larch_routes::queries::{INSTANT_QUERY, QUERY_RANGE};
+use larch_routes::{JsonRoute, Route};
 
-use super::call::Json;
-use super::results::{LabelSet, List, QueryResponse};
+use super::call::{Json, Parameter, request};
+use super::results::QueryResponse;
 use crate::client::Client;
 use crate::error::ClientError;
-use crate::target::{percent_encode, with_query};
 
 /// Times in any format of the API: RFC 3339, or seconds or nanoseconds since 1970. The server has defaults for both.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -40,16 +41,23 @@ pub enum Direction {
     Backward,
 }
 
-/// Name and value. A parameter without a value is not sent.
-pub(super) type Parameter<'a> = (&'a str, Option<&'a str>);
-
 impl Client {
+    /// Calls any route that reads and answers with JSON.
+    pub async fn get<T>(
+        &self,
+        route: &JsonRoute<T>,
+        range: &TimeRange,
+        parameters: &[Parameter<'_>],
+    ) -> Result<Json<T>, ClientError> {
+        self.get_json(route, request(route, &range.parameters(), parameters)).await
+    }
+
     pub async fn query_range(
         &self,
         query: &Query,
         range: &TimeRange,
     ) -> Result<Json<QueryResponse>, ClientError> {
-        self.get_json(query.request("/loki/api/v1/query_range", &range.parameters())).await
+        self.get_json(&QUERY_RANGE, query.request(&QUERY_RANGE, &range.parameters())).await.map(Json::view)
     }
 
     /// Evaluates a query at one time, or now.
@@ -58,7 +66,7 @@ impl Client {
         query: &Query,
         time: Option<&str>,
     ) -> Result<Json<QueryResponse>, ClientError> {
-        self.get_json(query.request("/loki/api/v1/query", &[("time", time)])).await
+        self.get_json(&INSTANT_QUERY, query.request(&INSTANT_QUERY, &[("time", time)])).await.map(Json::view)
     }
 
     /// The values of a label, or without a name the names of all. A selector narrows the streams.
@@ -67,34 +75,22 @@ impl Client {
         name: Option<&str>,
         selector: Option<&str>,
         range: &TimeRange,
-    ) -> Result<Json<List<String>>, ClientError> {
-        let path = match name {
-            Some(name) => format!("/loki/api/v1/label/{}/values", percent_encode(name)),
-            None => "/loki/api/v1/labels".to_owned(),
-        };
-        self.get_json(request(&path, &range.parameters(), &[("query", selector)])).await
+    ) -> Result<Json<NameList>, ClientError> {
+        let route = if name.is_some() { &LABEL_VALUES } else { &LABELS };
+        self.get(route, range, &[("name", name), ("query", selector)]).await
     }
 
-    pub async fn labels(&self, range: &TimeRange) -> Result<Json<List<String>>, ClientError> {
+    pub async fn labels(&self, range: &TimeRange) -> Result<Json<NameList>, ClientError> {
         self.list_labels(None, None, range).await
     }
 
-    pub async fn label_values(
-        &self,
-        name: &str,
-        range: &TimeRange,
-    ) -> Result<Json<List<String>>, ClientError> {
+    pub async fn label_values(&self, name: &str, range: &TimeRange) -> Result<Json<NameList>, ClientError> {
         self.list_labels(Some(name), None, range).await
     }
 
     /// Labels of the streams that match a selector.
-    pub async fn series(
-        &self,
-        selector: &str,
-        range: &TimeRange,
-    ) -> Result<Json<List<LabelSet>>, ClientError> {
-        self.get_json(request("/loki/api/v1/series", &range.parameters(), &[("match[]", Some(selector))]))
-            .await
+    pub async fn series(&self, selector: &str, range: &TimeRange) -> Result<Json<SeriesList>, ClientError> {
+        self.get(&SERIES, range, &[("match[]", Some(selector))]).await
     }
 }
 
@@ -113,7 +109,7 @@ impl Query {
         Self { text: text.into(), ..Self::default() }
     }
 
-    pub(super) fn request(&self, path: &str, times: &[Parameter<'_>]) -> Builder {
+    pub(super) fn request(&self, route: &Route, times: &[Parameter<'_>]) -> Builder {
         let limit = self.limit.map(|limit| limit.to_string());
         let direction = self.direction.map(|direction| match direction {
             Direction::Forward => "forward",
@@ -123,15 +119,10 @@ impl Query {
             ("query", Some(self.text.as_str())),
             ("limit", limit.as_deref()),
             ("direction", direction),
-            ("step", self.step.as_deref()),
+            ("step", self.step.as_deref().filter(|_| route.takes("step"))),
             ("explain", self.explains.then_some("true")),
         ];
-        let request = request(path, times, &parameters);
+        let request = request(route, times, &parameters);
         if self.skips_cache { request.header(CACHE_CONTROL, "no-cache") } else { request }
     }
-}
-
-pub(super) fn request(path: &str, times: &[Parameter<'_>], others: &[Parameter<'_>]) -> Builder {
-    let parameters = times.iter().chain(others).filter_map(|(name, value)| Some((*name, (*value)?)));
-    Request::get(with_query(path, parameters))
 }

@@ -3,17 +3,20 @@
 use std::cmp::Reverse;
 use std::sync::Arc;
 
+use larch_routes::answer::Answer;
+use larch_routes::queries::{
+    CATEGORIZE_LABELS, ENCODING_FLAGS, Entry, EntryLabels, QUERY_RANGE, QueryResult, Stream,
+};
+use larch_routes::rows::{CONTEXT, ListedRow, ROWS};
+use larch_routes::{LabelSet, Nanos};
 use larch_types::Timestamp;
+use serde::Deserialize;
 use serde::de::Error;
-use serde::{Deserialize, Deserializer};
 
-use super::read::{Direction, Query, TimeRange, request};
-use super::results::LabelSet;
+use super::call::request;
+use super::read::{Direction, Query, TimeRange};
 use crate::client::Client;
 use crate::error::ClientError;
-
-/// The header that makes Loki's endpoints tell the three kinds of labels apart.
-pub(crate) const CATEGORIZE: (&str, &str) = ("x-loki-response-encoding-flags", "categorize-labels");
 
 /// A line with its time and labels.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -59,9 +62,10 @@ impl Client {
         cursor: Option<&str>,
     ) -> Result<RowPage, ClientError> {
         let [start, end] = range.parameters();
-        let request = query.request("/larch/api/v1/rows", &[start, end, ("cursor", cursor)]);
-        let Envelope::<PageData> { data, warnings } = self.get_json(request).await?.decode()?;
-        Ok(RowPage { rows: resolve(data.rows, &data.streams)?, next: data.next, warnings })
+        let request = query.request(&ROWS, &[start, end, ("cursor", cursor)]);
+        let Answer { data, warnings, .. } = self.get_json(&ROWS, request).await?.decode()?;
+        let streams = share(data.streams);
+        Ok(RowPage { rows: resolve(data.rows, &streams)?, next: data.next, warnings })
     }
 
     /// The rows around the row of `cursor`. Its stream must match the selector.
@@ -79,22 +83,27 @@ impl Client {
             ("before", Some(before.as_str())),
             ("after", Some(after.as_str())),
         ];
-        let request = request("/larch/api/v1/context", &[], &parameters);
-        let Envelope::<ContextData> { data, warnings } = self.get_json(request).await?.decode()?;
+        let request = request(&CONTEXT, &[], &parameters);
+        let Answer { data, warnings, .. } = self.get_json(&CONTEXT, request).await?.decode()?;
+        let streams = share(data.streams);
         Ok(RowContext {
-            before: resolve(data.before, &data.streams)?,
-            row: resolve(Vec::from_iter(data.row), &data.streams)?.pop(),
-            after: resolve(data.after, &data.streams)?,
+            before: resolve(data.before, &streams)?,
+            row: resolve(Vec::from_iter(data.row), &streams)?.pop(),
+            after: resolve(data.after, &streams)?,
             warnings,
         })
     }
 
     /// Like [`Client::rows`], from the endpoint that Loki has too. It has no cursor.
     pub async fn query_rows(&self, query: &Query, range: &TimeRange) -> Result<RowPage, ClientError> {
-        let request = query.request("/loki/api/v1/query_range", &range.parameters());
-        let response = self.get_json(request.header(CATEGORIZE.0, CATEGORIZE.1)).await?;
-        let Envelope::<StreamsData> { data, warnings } = response.decode()?;
-        let mut rows = Row::of_streams(data.result);
+        let request = query.request(&QUERY_RANGE, &range.parameters());
+        let response =
+            self.get_json(&QUERY_RANGE, request.header(ENCODING_FLAGS.name, CATEGORIZE_LABELS)).await?;
+        let Answer { data, warnings, .. } = response.decode()?;
+        let QueryResult::Streams(streams) = data.result else {
+            return Err(serde_json::Error::custom("the result has no lines").into());
+        };
+        let mut rows = Row::of_streams(streams);
         // The sort is stable, so rows of one stream with equal timestamps keep their order.
         match query.direction {
             Some(Direction::Forward) => rows.sort_by_key(|row| (row.timestamp, Arc::clone(&row.labels))),
@@ -118,10 +127,12 @@ impl Row {
             .map(String::as_str)
     }
 
-    fn of_streams(streams: Vec<LokiStream>) -> Vec<Self> {
+    fn of_streams(streams: Vec<Stream>) -> Vec<Self> {
         let mut rows = Vec::new();
-        for LokiStream { stream, values } in streams {
-            for LokiEntry(Nanos(timestamp), line, Categories { metadata, parsed }) in values {
+        for Stream { labels, entries } in streams {
+            let stream = Arc::new(labels);
+            for Entry(Nanos(timestamp), line, own) in entries {
+                let EntryLabels { metadata, parsed } = own.unwrap_or_default();
                 rows.push(Self {
                     timestamp,
                     labels: Arc::clone(&stream),
@@ -136,6 +147,10 @@ impl Row {
     }
 }
 
+fn share(streams: Vec<LabelSet>) -> Vec<Arc<LabelSet>> {
+    streams.into_iter().map(Arc::new).collect()
+}
+
 fn resolve(rows: Vec<ListedRow>, streams: &[Arc<LabelSet>]) -> Result<Vec<Row>, serde_json::Error> {
     let mut resolved = Vec::with_capacity(rows.len());
     for ListedRow { stream, time, line, metadata, parsed, cursor } in rows {
@@ -144,72 +159,4 @@ fn resolve(rows: Vec<ListedRow>, streams: &[Arc<LabelSet>]) -> Result<Vec<Row>, 
         resolved.push(Row { timestamp: time.0, labels, metadata, parsed, line, cursor: Some(cursor) });
     }
     Ok(resolved)
-}
-
-#[derive(Deserialize)]
-struct Envelope<T> {
-    data: T,
-    #[serde(default)]
-    warnings: Vec<String>,
-}
-
-#[derive(Deserialize)]
-struct PageData {
-    streams: Vec<Arc<LabelSet>>,
-    rows: Vec<ListedRow>,
-    next: Option<String>,
-}
-
-#[derive(Deserialize)]
-struct ContextData {
-    streams: Vec<Arc<LabelSet>>,
-    before: Vec<ListedRow>,
-    row: Option<ListedRow>,
-    after: Vec<ListedRow>,
-}
-
-#[derive(Deserialize)]
-struct ListedRow {
-    /// Index into `streams`.
-    stream: usize,
-    time: Nanos,
-    line: String,
-    #[serde(default)]
-    metadata: LabelSet,
-    #[serde(default)]
-    parsed: LabelSet,
-    cursor: String,
-}
-
-#[derive(Deserialize)]
-struct StreamsData {
-    result: Vec<LokiStream>,
-}
-
-#[derive(Deserialize)]
-struct LokiStream {
-    stream: Arc<LabelSet>,
-    values: Vec<LokiEntry>,
-}
-
-/// `["1790812800000000000", "a line", {…}]`. Servers without structured metadata leave out the object.
-#[derive(Deserialize)]
-struct LokiEntry(Nanos, String, #[serde(default)] Categories);
-
-#[derive(Default, Deserialize)]
-struct Categories {
-    #[serde(default, rename = "structuredMetadata")]
-    metadata: LabelSet,
-    #[serde(default)]
-    parsed: LabelSet,
-}
-
-/// Nanoseconds in a string, because many readers of JSON round large numbers.
-struct Nanos(Timestamp);
-
-impl<'de> Deserialize<'de> for Nanos {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let nanos = <&str>::deserialize(deserializer)?.parse().map_err(Error::custom)?;
-        Ok(Self(Timestamp::from_nanos(nanos)))
-    }
 }

@@ -2,8 +2,9 @@
 
 use http::Request;
 use http::header::CONTENT_TYPE;
+use larch_routes::answer::Answer;
+use larch_routes::sql::{SQL, Table};
 use larch_types::Timestamp;
-use serde::Deserialize;
 use serde_json::Value;
 
 use super::read::TimeRange;
@@ -41,30 +42,12 @@ pub struct SqlTable {
     pub warnings: Vec<String>,
 }
 
-#[derive(Deserialize)]
-struct Document {
-    data: Data,
-    #[serde(default)]
-    warnings: Vec<String>,
-}
-
-#[derive(Deserialize)]
-struct Data {
-    columns: Vec<Column>,
-    rows: Vec<Vec<Value>>,
-}
-
-#[derive(Deserialize)]
-struct Column {
-    name: String,
-}
-
 impl Client {
     /// Fails if the result has more rows than the format `json` allows.
     pub async fn sql(&self, statement: &Statement) -> Result<SqlTable, ClientError> {
         self.within_timeout(async {
             let SqlStream { range, body } = self.stream_sql(statement, "json").await?;
-            let Document { data, warnings } =
+            let Answer::<Table> { data, warnings, .. } =
                 serde_json::from_slice(&body.collect(self.max_response_bytes).await?)?;
             let columns = data.columns.into_iter().map(|column| column.name).collect();
             Ok(SqlTable { range, columns, rows: data.rows, warnings })
@@ -75,8 +58,7 @@ impl Client {
     /// Returns when the result begins, and never retries after that. `format` is a name from the API, such as `csv`.
     pub async fn stream_sql(&self, statement: &Statement, format: &str) -> Result<SqlStream, ClientError> {
         // A statement may be longer than proxies allow a URL to be.
-        let mut request =
-            Request::post("/larch/api/v1/sql").header(CONTENT_TYPE, "application/x-www-form-urlencoded");
+        let mut request = Request::post(SQL.path).header(CONTENT_TYPE, "application/x-www-form-urlencoded");
         if let Some(bytes) = statement.max_bytes_read {
             request = request.header("x-loki-query-limits", format!(r#"{{"maxQueryBytesRead":"{bytes}B"}}"#));
         }

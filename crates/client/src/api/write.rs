@@ -1,14 +1,12 @@
 //! Calls that store lines.
 
 use bytes::Bytes;
-use http::Request;
-use serde_json::Value;
+use larch_routes::pushes::{IMPORT, IMPORT_LIMITS, ImportLimits, LOKI_PUSH};
 
-use super::call::{JSON, Json};
+use super::call::{JSON, Json, bare};
 use crate::client::Client;
 use crate::error::ClientError;
 
-const IMPORT: &str = "/larch/api/v1/import";
 const PROTOBUF: &str = "application/x-protobuf";
 
 /// Encoding of a push.
@@ -26,16 +24,16 @@ impl Client {
             PushFormat::Json => JSON,
             PushFormat::Protobuf => PROTOBUF,
         };
-        self.post("/loki/api/v1/push", content_type, body.into()).await
+        self.post(bare(&LOKI_PUSH), content_type, body.into()).await
     }
 
     /// Sends history in the encoding [`PushFormat::Protobuf`]. It is stored as it is, whatever its age.
     pub async fn import(&self, body: impl Into<Bytes>) -> Result<(), ClientError> {
-        self.post(IMPORT, PROTOBUF, body.into()).await
+        self.post(bare(&IMPORT), PROTOBUF, body.into()).await
     }
 
     /// The limits that decide what the tenant can import, by their names in `limits_config`.
-    pub async fn import_limits(&self) -> Result<Json<Value>, ClientError> {
-        self.get_json(Request::get(IMPORT)).await
+    pub async fn import_limits(&self) -> Result<Json<ImportLimits>, ClientError> {
+        self.get_json(&IMPORT_LIMITS, bare(&IMPORT_LIMITS)).await
     }
 }

@@ -8,6 +8,8 @@ use larch_client::{
     Client, ClientError, ClientOptions, Credentials, Direction, LabelSet, Point, PushFormat, Query,
     QueryResult, Sample, Series, SqlTable, Statement, Stream, TimeRange,
 };
+use larch_routes::Nanos;
+use larch_routes::queries::Entry;
 use larch_types::{Secret, Timestamp};
 
 use crate::server::{ScriptedServer, connect, options, read_head, request, response, serve_once};
@@ -79,12 +81,12 @@ fn calls_reach_their_routes_over_one_connection() {
 fn results_are_decoded() {
     let labels = LabelSet::from([("a".to_owned(), "b".to_owned())]);
     let point = Point { seconds: 5.0, value: "NaN".to_owned() };
-    let lines = vec![(Timestamp::from_nanos(7), "line".to_owned())];
+    let entries = vec![Entry(Nanos(Timestamp::from_nanos(7)), "line".to_owned(), None)];
     for (kind, result, want) in [
         (
             "streams",
             r#"[{"stream":{"a":"b"},"values":[["7","line"]]}]"#,
-            QueryResult::Streams(vec![Stream { labels: labels.clone(), lines }]),
+            QueryResult::Streams(vec![Stream { labels: labels.clone(), entries }]),
         ),
         (
             "matrix",

@@ -16,6 +16,8 @@ use http::{Request, StatusCode};
 use larch_api::{ORG_ID, OpenAuthority, SharedAuthority};
 use larch_config::Arguments;
 use larch_role::Host;
+use larch_routes::pushes::LOKI_PUSH;
+use larch_routes::rules::SET_GROUP;
 use larch_runtime::{Module, Scope, Server, StartError, StopPhase};
 use larch_store::Backend;
 use parking_lot::Mutex;
@@ -132,7 +134,9 @@ impl Demo {
             self.client.push(push).await?;
         }
         for group in RULE_GROUPS {
-            self.client.post("/loki/api/v1/rules/shop", "application/yaml", group.into()).await?;
+            self.client
+                .post(&SET_GROUP.path.replace("{namespace}", "shop"), "application/yaml", group.into())
+                .await?;
         }
         let client = self.client.clone();
         let live = scope.child();
@@ -192,7 +196,7 @@ impl Client {
     }
 
     async fn push(&self, body: Bytes) -> Result<(), String> {
-        self.post("/loki/api/v1/push", "application/json", body).await
+        self.post(LOKI_PUSH.path, "application/json", body).await
     }
 
     async fn post(&self, path: &str, content_type: &str, body: Bytes) -> Result<(), String> {

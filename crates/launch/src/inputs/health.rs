@@ -3,23 +3,20 @@
 use axum::Router;
 use axum::extract::State;
 use axum::response::Response;
-use axum::routing::get;
 use http::{HeaderValue, StatusCode};
-use larch_runtime::{Process, json};
+use larch_routes::inputs::{ELASTICSEARCH_HEALTH, ELASTICSEARCH_INFO, SEQ_HEALTH};
+use larch_runtime::{Handlers, Process, json};
 use serde_json::{Value, json};
 
 /// Shippers choose their format by the version. From 8 on, they send no types of documents.
 const ELASTICSEARCH_VERSION: &str = "8.19.0";
 
 pub(super) fn routes(process: &Process) -> Router {
-    Router::new()
-        .route("/health", get(seq_health))
-        .route("/api/events", get(seq_health))
-        .route("/elasticsearch", get(elasticsearch_info))
-        .route("/elasticsearch/", get(elasticsearch_info))
-        .route("/elasticsearch/_cat/health", get(elasticsearch_health))
-        .route("/elasticsearch/_cluster/health", get(elasticsearch_health))
-        .with_state(process.clone())
+    Handlers::new(process.clone())
+        .add(&SEQ_HEALTH, seq_health)
+        .add(&ELASTICSEARCH_INFO, elasticsearch_info)
+        .add(&ELASTICSEARCH_HEALTH, elasticsearch_health)
+        .into_router()
 }
 
 async fn seq_health(State(process): State<Process>) -> Response {

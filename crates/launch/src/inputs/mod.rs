@@ -19,6 +19,7 @@ use futures_util::{StreamExt, stream};
 use http::header::{CONTENT_LENGTH, USER_AGENT};
 use http::{Method, StatusCode};
 use larch_access::route_of;
+use larch_routes::inputs::ELASTICSEARCH_INFO;
 use larch_runtime::{Guard, Process, ServerSettings};
 
 use origins::PushOrigins;
@@ -40,7 +41,7 @@ pub(crate) fn front(settings: &ServerSettings) -> Guard {
             route if origins::ROUTES.contains(&route) => {
                 Box::pin(async move { origins.serve(request, next).await })
             }
-            route if route.starts_with("/elasticsearch") => {
+            route if route.starts_with(ELASTICSEARCH_INFO.path) => {
                 Box::pin(make_rsyslog_retry(allow_head(request), next))
             }
             _ => Box::pin(next.run(request)),

@@ -14,10 +14,12 @@ use http::header::{
 };
 use http::{HeaderValue, Method, StatusCode};
 use larch_access::ForeignPage;
+use larch_routes::inputs::{SEQ_CLEF, SEQ_EVENTS};
+use larch_routes::pushes::{LINES, LOKI_PUSH, OTLP_LOGS};
 use larch_runtime::{CertificateNames, plain};
 
 pub(super) const ROUTES: [&str; 5] =
-    ["/larch/api/v1/lines", "/api/events/raw", "/ingest/clef", "/otlp/v1/logs", "/loki/api/v1/push"];
+    [LINES.path, SEQ_EVENTS.path, SEQ_CLEF.path, OTLP_LOGS.path, LOKI_PUSH.path];
 
 /// Time for which a browser may keep the answer to a preflight: the maximum of Chromium. Each push is checked anyway.
 const PREFLIGHT_SECONDS: HeaderValue = HeaderValue::from_static("7200");

@@ -1,6 +1,7 @@
 //! The optional ports of single inputs. Each serves only its own input, so opening one exposes no queries.
 
-use larch_proxy::OTLP_GRPC;
+use larch_routes::inputs::{ELASTICSEARCH_INFO, SEQ_CLEF, SEQ_EVENTS, SEQ_HEALTH};
+use larch_routes::pushes::{OTLP_GRPC, OTLP_LOGS};
 use larch_runtime::{ExtraPort, ServerSettings};
 
 type Translate = fn(&str) -> Option<String>;
@@ -9,7 +10,9 @@ pub(crate) fn extra_ports(settings: &ServerSettings) -> Vec<ExtraPort> {
     let all: [(&str, Option<u16>, Translate); 3] = [
         ("OTLP", settings.otlp_listen_port, otlp_path),
         ("Seq", settings.seq_listen_port, seq_path),
-        ("Elasticsearch", settings.elasticsearch_listen_port, |path| Some(format!("/elasticsearch{path}"))),
+        ("Elasticsearch", settings.elasticsearch_listen_port, |path| {
+            Some([ELASTICSEARCH_INFO.path, path].concat())
+        }),
     ];
     all.into_iter()
         .filter_map(|(name, port, translate)| Some(ExtraPort { name, port: port?, translate }))
@@ -18,17 +21,18 @@ pub(crate) fn extra_ports(settings: &ServerSettings) -> Vec<ExtraPort> {
 
 fn otlp_path(path: &str) -> Option<String> {
     match path {
-        OTLP_GRPC => Some(path.to_owned()),
-        "/v1/logs" => Some("/otlp/v1/logs".to_owned()),
+        _ if path == OTLP_GRPC.path => Some(path.to_owned()),
+        "/v1/logs" => Some(OTLP_LOGS.path.to_owned()),
         _ => None,
     }
 }
 
 fn seq_path(path: &str) -> Option<String> {
+    let mut own = SEQ_HEALTH.paths().chain([SEQ_EVENTS.path, SEQ_CLEF.path]);
     match path {
-        "/api/events/raw" | "/ingest/clef" | "/health" | "/api/events" => Some(path.to_owned()),
-        "/" => Some("/health".to_owned()),
-        "/ingest/otlp/v1/logs" => Some("/otlp/v1/logs".to_owned()),
+        _ if own.any(|own| own == path) => Some(path.to_owned()),
+        "/" => Some(SEQ_HEALTH.path.to_owned()),
+        "/ingest/otlp/v1/logs" => Some(OTLP_LOGS.path.to_owned()),
         _ => None,
     }
 }

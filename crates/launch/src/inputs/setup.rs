@@ -6,26 +6,25 @@
 use axum::Router;
 use axum::extract::Path;
 use axum::response::Response;
-use axum::routing::get;
 use http::StatusCode;
+use larch_routes::inputs::{
+    ELASTICSEARCH_DATA_STREAM, ELASTICSEARCH_FEATURES, ELASTICSEARCH_INDEX, ELASTICSEARCH_LICENSE,
+    ELASTICSEARCH_REFRESH, ELASTICSEARCH_TEMPLATE,
+};
+use larch_runtime::Handlers;
 use serde_json::{Value, json};
 
 use super::health::as_elasticsearch;
 
 pub(super) fn routes() -> Router {
-    Router::new()
-        .route("/elasticsearch/_index_template/{name}", get(acknowledge).put(acknowledge).post(acknowledge))
-        .route(
-            "/elasticsearch/_component_template/{name}",
-            get(acknowledge).put(acknowledge).post(acknowledge),
-        )
-        .route("/elasticsearch/_template/{name}", get(acknowledge).put(acknowledge).post(acknowledge))
-        .route("/elasticsearch/_data_stream/{name}", get(acknowledge).put(acknowledge))
-        .route("/elasticsearch/{index}", get(index).put(index))
-        .route("/elasticsearch/_refresh", get(refresh).post(refresh))
-        .route("/elasticsearch/{index}/_refresh", get(refresh).post(refresh))
-        .route("/elasticsearch/_license", get(license))
-        .route("/elasticsearch/_xpack", get(features))
+    Handlers::new(())
+        .add(&ELASTICSEARCH_TEMPLATE, acknowledge)
+        .add(&ELASTICSEARCH_DATA_STREAM, acknowledge)
+        .add(&ELASTICSEARCH_INDEX, index)
+        .add(&ELASTICSEARCH_REFRESH, refresh)
+        .add(&ELASTICSEARCH_LICENSE, license)
+        .add(&ELASTICSEARCH_FEATURES, features)
+        .into_router()
 }
 
 async fn acknowledge() -> Response {

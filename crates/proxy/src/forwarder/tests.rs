@@ -124,7 +124,8 @@ async fn another_member_takes_over() {
     let closed = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
     let peers = [closed, receiver.address].map(|address| address.to_string().parse().unwrap());
     let running = forwarder.running.get().unwrap();
-    let sending = forwarder.send_to_any(running, &ROUTES[0], peers.into(), push("body"), MARGIN);
+    let destination = Destination { service: ServiceKind::Distributor, may_repeat: false };
+    let sending = forwarder.send_to_any(running, destination, peers.into(), push("body"), MARGIN);
     let (status, body) = text(sending.await).await;
     assert_eq!(status, 200);
     assert!(body.ends_with(" body"), "{body}");

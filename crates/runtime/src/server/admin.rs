@@ -7,15 +7,17 @@ use axum::body::Body;
 use axum::extract::rejection::FormRejection;
 use axum::extract::{Form, Query, RawQuery, State};
 use axum::response::Response;
-use axum::routing::get;
 use http::{HeaderMap, StatusCode};
+use larch_routes::operations::{
+    BUILD_INFO, BuildInfo, LOG_LEVEL, LevelMessage, METRICS, READY, SERVICES, SET_LOG_LEVEL,
+};
 use larch_telemetry::{Format, LevelHandle, LogLevel, Registry};
 use serde::Deserialize;
-use serde_json::json;
 use tracing::info;
 
 use crate::Process;
-use crate::server::answers::{json, plain};
+use crate::server::answers::plain;
+use crate::server::handlers::{Handlers, success};
 
 /// State that the operational pages show and change.
 #[derive(Clone)]
@@ -43,15 +45,14 @@ pub struct BuildDetails {
 
 impl AdminPages {
     pub fn routes(self) -> Router {
-        let mut router = Router::new()
-            .route("/ready", get(ready))
-            .route("/services", get(services))
-            .route("/log_level", get(log_level).post(set_log_level))
-            .route("/loki/api/v1/status/buildinfo", get(build_info));
-        if self.show_metrics {
-            router = router.route("/metrics", get(metrics));
-        }
-        router.with_state(Arc::new(self))
+        let shows_metrics = self.show_metrics;
+        let handlers = Handlers::new(Arc::new(self))
+            .add(&READY, ready)
+            .add(&SERVICES, services)
+            .add(&LOG_LEVEL, log_level)
+            .add(&SET_LOG_LEVEL, set_log_level)
+            .add(&BUILD_INFO, build_info);
+        if shows_metrics { handlers.add(&METRICS, metrics).into_router() } else { handlers.into_router() }
     }
 }
 
@@ -85,20 +86,20 @@ async fn metrics(State(pages): State<Arc<AdminPages>>, headers: HeaderMap) -> Re
 
 async fn build_info(State(pages): State<Arc<AdminPages>>) -> Response {
     let build = &pages.build;
-    let body = json!({
-        "version": build.interface_version,
-        "revision": build.revision,
-        "branch": build.branch,
-        "buildUser": build.user,
-        "buildDate": build.date,
-        "goVersion": build.compiler,
-    });
-    json(StatusCode::OK, &body)
+    let info = BuildInfo {
+        version: build.interface_version,
+        revision: build.revision,
+        branch: build.branch,
+        build_user: build.user,
+        build_date: build.date,
+        go_version: build.compiler,
+    };
+    success(&BUILD_INFO, &info)
 }
 
 async fn log_level(State(pages): State<Arc<AdminPages>>) -> Response {
     let level = pages.level.as_ref().map(LevelHandle::get).unwrap_or_default();
-    json(StatusCode::OK, &json!({"message": format!("Current log level is {level}")}))
+    success(&LOG_LEVEL, &LevelMessage { status: None, message: format!("Current log level is {level}") })
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -121,13 +122,14 @@ async fn set_log_level(
                 handle.set(level);
             }
             info!(log_level = %level, "log level set");
-            json(
-                StatusCode::OK,
-                &json!({"status": "success", "message": format!("Log level set to {level}")}),
-            )
+            let message = format!("Log level set to {level}");
+            success(&SET_LOG_LEVEL, &LevelMessage { status: Some("success"), message })
         }
         Err(unknown) => {
-            json(StatusCode::BAD_REQUEST, &json!({"status": "failed", "message": unknown.to_string()}))
+            let refusal = LevelMessage { status: Some("failed"), message: unknown.to_string() };
+            let mut response = success(&SET_LOG_LEVEL, &refusal);
+            *response.status_mut() = StatusCode::BAD_REQUEST;
+            response
         }
     }
 }

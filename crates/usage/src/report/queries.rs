@@ -5,15 +5,12 @@ use std::collections::BTreeMap;
 
 use larch_api::Form;
 use larch_role::{QueryCost, QueryName, TenantUsage};
+use larch_routes::usage::{COSTLIEST, CostlyQueries, CostlyQuery};
 use larch_types::{Day, quoted};
-use serde::Serialize;
 
 use super::error::ReportError;
 use super::read::Report;
 
-const DEFAULT_LIMIT: usize = 20;
-/// As many as a day keeps of one tenant.
-const MAX_LIMIT: usize = 100;
 /// As many as a day keeps of all tenants. Beyond it, the cheaper half is forgotten.
 const MAX_CANDIDATES: usize = 10_000;
 
@@ -23,30 +20,17 @@ pub(crate) struct CostliestQueries {
     candidates: BTreeMap<(String, QueryName), QueryCost>,
 }
 
-#[derive(Serialize)]
-#[serde(rename_all = "camelCase")]
-struct Row {
-    tenant: String,
-    query: String,
-    key: String,
-    runs: u64,
-    scanned_bytes: u64,
-    seconds: f64,
-}
-
-#[derive(Serialize)]
-struct Body {
-    queries: Vec<Row>,
-}
-
 impl Report for CostliestQueries {
+    type Body = CostlyQueries;
+
     fn new(form: &Form) -> Result<Self, ReportError> {
-        let limit = match form.get("limit") {
-            "" => DEFAULT_LIMIT,
-            text => text.parse().ok().filter(|limit| (1..=MAX_LIMIT).contains(limit)).ok_or_else(|| {
-                ReportError::Parameter(format!("limit must be from 1 to {MAX_LIMIT}, not {}", quoted(text)))
-            })?,
-        };
+        let limit = form.count("limit", COSTLIEST).map_err(|_| {
+            ReportError::Parameter(format!(
+                "limit must be from 1 to {}, not {}",
+                COSTLIEST.max,
+                quoted(form.get("limit"))
+            ))
+        })? as usize;
         Ok(Self { limit, candidates: BTreeMap::new() })
     }
 
@@ -60,15 +44,22 @@ impl Report for CostliestQueries {
         Ok(())
     }
 
-    fn finish(mut self) -> impl Serialize {
+    fn finish(mut self) -> CostlyQueries {
         let mut queries = Vec::new();
         for ((tenant, name), cost) in self.take_costliest(self.limit) {
             let query = name.text;
             let key = name.key;
             let seconds = cost.millis as f64 / 1000.0;
-            queries.push(Row { tenant, query, key, runs: cost.runs, scanned_bytes: cost.bytes, seconds });
+            queries.push(CostlyQuery {
+                tenant,
+                query,
+                key,
+                runs: cost.runs,
+                scanned_bytes: cost.bytes,
+                seconds,
+            });
         }
-        Body { queries }
+        CostlyQueries { queries }
     }
 }
 

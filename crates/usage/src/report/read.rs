@@ -5,6 +5,7 @@ use std::time::Duration;
 use futures_util::{StreamExt, stream};
 use larch_api::{Form, TenantError};
 use larch_role::{OTHER_TENANTS, TenantUsage};
+use larch_routes::usage::UsageReport;
 use larch_runtime::{Env, FairQueue, Turn};
 use larch_store::Store;
 use larch_types::{Day, Span, TenantId};
@@ -28,6 +29,8 @@ const MAX_WARNINGS: usize = 20;
 const ALL_TENANTS: &str = "(all)";
 
 pub(crate) trait Report: Sized + Send + 'static {
+    type Body: Serialize;
+
     /// Reads the parameters of this kind of report.
     fn new(form: &Form) -> Result<Self, ReportError>;
 
@@ -35,7 +38,7 @@ pub(crate) trait Report: Sized + Send + 'static {
     fn add(&mut self, day: Day, tenant: &str, usage: &TenantUsage) -> Result<(), ReportError>;
 
     /// The members of the response.
-    fn finish(self) -> impl Serialize;
+    fn finish(self) -> Self::Body;
 }
 
 pub(crate) struct Reader {
@@ -56,15 +59,6 @@ struct Run<R> {
     warnings: Vec<String>,
     /// Stays with the work, so that a client that hangs up cannot start more of it.
     _turn: Turn,
-}
-
-#[derive(Serialize)]
-struct Body<T> {
-    from: String,
-    to: String,
-    #[serde(flatten)]
-    report: T,
-    warnings: Vec<String>,
 }
 
 impl Reader {
@@ -166,6 +160,11 @@ impl<R: Report> Run<R> {
     fn finish(self) -> Result<String, ReportError> {
         let from = date(self.selection.from);
         let to = date(self.selection.to);
-        Ok(serde_json::to_string(&Body { from, to, report: self.report.finish(), warnings: self.warnings })?)
+        Ok(serde_json::to_string(&UsageReport {
+            from,
+            to,
+            report: self.report.finish(),
+            warnings: self.warnings,
+        })?)
     }
 }

@@ -7,19 +7,18 @@ use axum::Router;
 use axum::body::Body;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
-use axum::routing::get;
-use http::header::CONTENT_TYPE;
 use http::{HeaderName, HeaderValue, Request, StatusCode};
 use larch_api::{Form, TenantError};
 use larch_engine::request_id;
 use larch_limits::DeletionMode;
 use larch_logql::RowFilter;
 use larch_role::Host;
-use larch_runtime::plain;
+use larch_routes::Seconds;
+use larch_routes::deletes::{CANCEL_DELETE, CREATE_DELETE, DeleteProof, LIST_DELETES, ListedDelete};
+use larch_runtime::{Handlers, plain, success};
 use larch_store::{DeleteReport, DeleteRequest, DeleteState, NewDelete, ObjectError};
 use larch_telemetry::{Counter, Family};
 use larch_types::{DeleteRequestId, Span, TenantId, Timestamp};
-use serde::Serialize;
 use tracing::{error, info};
 
 use super::confirm::confirm;
@@ -45,29 +44,14 @@ struct Failure {
 }
 
 pub(crate) fn routes(api: Arc<DeleteApi>) -> Router {
-    let delete = get(list).post(create).put(create).delete(cancel);
-    Router::new().route("/loki/api/v1/delete", delete).with_state(api)
+    Handlers::new(api)
+        .add(&LIST_DELETES, list)
+        .add(&CREATE_DELETE, create)
+        .add(&CANCEL_DELETE, cancel)
+        .into_router()
 }
 
 const REQUEST_ID: HeaderName = HeaderName::from_static("x-delete-request-id");
-
-/// A request in the list. Times are unix seconds.
-#[derive(Debug, Serialize)]
-struct ListedRequest {
-    request_id: String,
-    start_time: i64,
-    end_time: i64,
-    query: String,
-    status: String,
-    created_at: i64,
-    /// The range without rounding, for `larchctl restore --deletes`: RFC 3339, both ends included.
-    exact_range: [String; 2],
-    #[serde(skip_serializing_if = "Option::is_none")]
-    report: Option<DeleteReport>,
-    /// The reason for which the request cannot be applied.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    problem: Option<String>,
-}
 
 async fn create(State(api): State<Arc<DeleteApi>>, request: Request<Body>) -> Result<Response, Failure> {
     let (tenant, form) = api.open(&request)?;
@@ -97,11 +81,7 @@ async fn create(State(api): State<Arc<DeleteApi>>, request: Request<Body>) -> Re
 async fn list(State(api): State<Arc<DeleteApi>>, request: Request<Body>) -> Result<Response, Failure> {
     let (tenant, form) = api.open(&request)?;
     let range = time(form.get("start")).zip(time(form.get("end")));
-    let body = serde_json::to_vec(&api.listed(&tenant, range).await?);
-    let body = body.map_err(|_| refuse(StatusCode::INTERNAL_SERVER_ERROR, "cannot encode the requests"))?;
-    let mut response = Response::new(Body::from(body));
-    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
-    Ok(response)
+    Ok(success(&LIST_DELETES, &api.listed(&tenant, range).await?))
 }
 
 async fn cancel(State(api): State<Arc<DeleteApi>>, request: Request<Body>) -> Result<Response, Failure> {
@@ -181,7 +161,7 @@ impl DeleteApi {
         &self,
         tenant: &TenantId,
         range: Option<(Timestamp, Timestamp)>,
-    ) -> Result<Vec<ListedRequest>, Failure> {
+    ) -> Result<Vec<ListedDelete>, Failure> {
         let _turn = turn(&self.turns.list, tenant).await?;
         let known = self.host.deletes.of(tenant, Duration::ZERO).await?;
         let mut listed = Vec::new();
@@ -191,7 +171,7 @@ impl DeleteApi {
                 listed.push(self.show(tenant, request, &filter, &mut progress).await?);
             }
         }
-        listed.sort_by_key(|request| request.created_at);
+        listed.sort_by(|one, other| one.created_at.0.total_cmp(&other.created_at.0));
         Ok(listed)
     }
 
@@ -201,7 +181,7 @@ impl DeleteApi {
         request: &DeleteRequest,
         filter: &RowFilter,
         progress: &mut Progress<'_>,
-    ) -> Result<ListedRequest, ObjectError> {
+    ) -> Result<ListedDelete, ObjectError> {
         let mut status = "received".to_owned();
         let mut report = None;
         if request.state == DeleteState::Finished {
@@ -210,22 +190,29 @@ impl DeleteApi {
         } else if request.state == DeleteState::Started {
             status = format!("{}% Complete", progress.percentage(request).await?);
         }
-        let seconds = |nanos: i64| nanos.div_euclid(1_000_000_000);
-        Ok(ListedRequest {
-            request_id: request_id(request.id),
+        let seconds = |nanos: i64| Seconds(nanos.div_euclid(1_000_000_000) as f64);
+        Ok(ListedDelete {
+            id: request_id(request.id),
             start_time: seconds(request.start.nanos()),
             end_time: seconds(request.end.nanos() - 1),
             query: request.query.clone(),
             status,
             created_at: seconds(request.created.nanos()),
-            exact_range: [request.start, request.end.minus(Span::from_nanos(1))].map(|time| time.to_string()),
-            report,
+            exact_range: Some(
+                [request.start, request.end.minus(Span::from_nanos(1))].map(|time| time.to_string()),
+            ),
+            report: report.map(show_report),
             problem: filter
                 .problem()
                 .map(str::to_owned)
                 .or_else(|| self.slow_tenants.problem(tenant, request.id)),
         })
     }
+}
+
+fn show_report(report: DeleteReport) -> DeleteProof {
+    let DeleteReport { segments_rewritten, rows_removed, finished, checksum } = report;
+    DeleteProof { segments_rewritten, rows_removed, finished_ns: finished.nanos(), checksum }
 }
 
 fn refuse(status: StatusCode, text: impl std::fmt::Display) -> Failure {

@@ -10,11 +10,11 @@ use axum::body::Body;
 use axum::extract::{Path, Request, State};
 use axum::middleware::map_response;
 use axum::response::{IntoResponse, Response};
-use axum::routing::post;
 use futures_util::stream;
 use http::header::{CONTENT_TYPE, WARNING};
 use http::{HeaderValue, StatusCode, Uri};
-use larch_runtime::json;
+use larch_routes::inputs::{ELASTICSEARCH_BULK, ELASTICSEARCH_DOCUMENT, ELASTICSEARCH_NAMED_DOCUMENT};
+use larch_runtime::{Handlers, json};
 use serde_json::{Value, json};
 
 use super::parameters::Input;
@@ -31,14 +31,13 @@ const MAX_REASON_BYTES: usize = 1 << 10;
 type Segments = Path<Vec<String>>;
 
 pub(super) fn routes(input: Input) -> Router {
-    Router::new()
-        .route("/elasticsearch/_bulk", post(bulk).put(bulk))
-        .route("/elasticsearch/{index}/_bulk", post(bulk).put(bulk))
-        .route("/elasticsearch/{index}/{type}", post(document))
-        .route("/elasticsearch/{index}/{type}/{id}", post(document).put(document))
+    Handlers::new(Arc::new(input))
+        .add(&ELASTICSEARCH_BULK, bulk)
+        .add(&ELASTICSEARCH_DOCUMENT, document)
+        .add(&ELASTICSEARCH_NAMED_DOCUMENT, document)
+        .into_router()
         .layer(map_response(warn_of_pipeline))
         .layer(map_response(name_product))
-        .with_state(Arc::new(input))
 }
 
 /// The official clients refuse responses without this header.

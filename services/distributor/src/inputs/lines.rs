@@ -5,14 +5,15 @@ use std::sync::Arc;
 use axum::Router;
 use axum::extract::{Request, State};
 use axum::response::Response;
-use axum::routing::post;
+use larch_routes::pushes::LINES;
+use larch_runtime::Handlers;
 
 use super::parameters::{Input, has_type};
 use crate::decode::RecordFormat;
 use crate::response::loki_answer;
 
 pub(super) fn routes(input: Input) -> Router {
-    Router::new().route("/larch/api/v1/lines", post(push)).with_state(Arc::new(input))
+    Handlers::new(Arc::new(input)).add(&LINES, push).into_router()
 }
 
 async fn push(State(input): State<Arc<Input>>, request: Request) -> Response {

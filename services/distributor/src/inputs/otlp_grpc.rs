@@ -9,13 +9,13 @@ use axum::Router;
 use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
-use axum::routing::post;
 use bytes::Bytes;
 use futures_util::stream;
 use http::header::CONTENT_TYPE;
 use http::{HeaderMap, HeaderValue, StatusCode};
 use http_body_util::BodyExt;
-use larch_runtime::BoundedBody;
+use larch_routes::pushes::OTLP_GRPC;
+use larch_runtime::{BoundedBody, Handlers};
 use tonic::metadata::{MetadataMap, MetadataValue};
 use tonic::{Code, Status};
 
@@ -31,9 +31,7 @@ const MAX_TEXT_BYTES: usize = 1 << 10;
 const RETRY_INFO: &str = "type.googleapis.com/google.rpc.RetryInfo";
 
 pub(crate) fn routes(distributor: Arc<Distributor>) -> Router {
-    Router::new()
-        .route("/opentelemetry.proto.collector.logs.v1.LogsService/Export", post(export))
-        .with_state(distributor)
+    Handlers::new(distributor).add(&OTLP_GRPC, export).into_router()
 }
 
 async fn export(State(distributor): State<Arc<Distributor>>, request: Request) -> Response {

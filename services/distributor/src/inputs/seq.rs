@@ -5,9 +5,9 @@ use std::sync::Arc;
 use axum::Router;
 use axum::extract::{Request, State};
 use axum::response::Response;
-use axum::routing::post;
 use http::StatusCode;
-use larch_runtime::json;
+use larch_routes::inputs::{SEQ_CLEF, SEQ_EVENTS};
+use larch_runtime::{Handlers, json};
 use serde_json::json;
 
 use super::parameters::{Input, Parameters, has_type};
@@ -17,10 +17,7 @@ use crate::outcome::Receipt;
 use crate::response::{error_response, with_retry};
 
 pub(super) fn routes(input: Input) -> Router {
-    Router::new()
-        .route("/api/events/raw", post(push_raw))
-        .route("/ingest/clef", post(push_clef))
-        .with_state(Arc::new(input))
+    Handlers::new(Arc::new(input)).add(&SEQ_EVENTS, push_raw).add(&SEQ_CLEF, push_clef).into_router()
 }
 
 async fn push_raw(State(input): State<Arc<Input>>, request: Request) -> Response {

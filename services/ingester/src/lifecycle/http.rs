@@ -6,14 +6,17 @@ use axum::Router;
 use axum::body::Body;
 use axum::extract::State;
 use axum::response::Response;
-use axum::routing::{any, get, post};
 use http::{Request, StatusCode};
 use larch_api::{Form, Tenancy, TenantError};
 use larch_logql::parse_selector;
 use larch_proto::{FlushRequest, Selector};
 use larch_role::Host;
+use larch_routes::operations::{
+    CANCEL_SHUTDOWN, FLUSH, FLUSH_ALL, FLUSH_TENANT, PARTITION_DOWNSCALE, PREPARE_SHUTDOWN, SHUTDOWN,
+    SHUTDOWN_MARKER,
+};
 use larch_rpc::CallError;
-use larch_runtime::plain;
+use larch_runtime::{Handlers, plain};
 
 use super::shutdown::{ShutdownMarker, leave_ring};
 use crate::flush::flush_on_demand;
@@ -28,14 +31,16 @@ pub(crate) struct HttpState {
 }
 
 pub(crate) fn routes(state: Arc<HttpState>) -> Router {
-    Router::new()
-        .route("/flush", get(flush).post(flush))
-        .route("/flush/all", post(flush_all))
-        .route("/flush/tenant", post(flush_tenant))
-        .route("/ingester/shutdown", get(shutdown).post(shutdown))
-        .route("/ingester/prepare_shutdown", get(show_marker).post(set_marker).delete(clear_marker))
-        .route("/ingester/prepare_partition_downscale", any(no_partitions))
-        .with_state(state)
+    Handlers::new(state)
+        .add(&FLUSH, flush)
+        .add(&FLUSH_ALL, flush_all)
+        .add(&FLUSH_TENANT, flush_tenant)
+        .add(&SHUTDOWN, shutdown)
+        .add(&SHUTDOWN_MARKER, show_marker)
+        .add(&PREPARE_SHUTDOWN, set_marker)
+        .add(&CANCEL_SHUTDOWN, clear_marker)
+        .add(&PARTITION_DOWNSCALE, no_partitions)
+        .into_router()
 }
 
 /// Flushes and uploads all rows in the background.

@@ -7,7 +7,9 @@ use std::time::Duration;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use clap::Args;
-use larch_client::{Client, Grant, ListedKey, NewKey};
+use larch_client::Client;
+use larch_routes::AccessRole;
+use larch_routes::keys::{GrantText, ListedKey, NewKey};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
@@ -54,15 +56,16 @@ impl AgentKeyArgs {
         let path = format!("/api/v1/namespaces/{}/secrets/{}", self.namespace, self.secret);
         let in_secret = |failure: Failure| failure.reword(|why| format!("the Secret {}: {why}", self.secret));
         let secret = kubernetes::get(&path).await.map_err(in_secret)?;
-        let grant = Grant {
+        let grant = GrantText {
             tenants: vec![self.granted_tenant],
-            roles: vec!["write".to_owned()],
+            roles: vec![AccessRole::Write],
             selectors: Vec::new(),
         };
         let description = describe_grant(&grant);
-        let new = NewKey { name: KEY_NAME.to_owned(), grants: vec![grant], ..NewKey::default() };
+        let new =
+            NewKey { name: KEY_NAME.to_owned(), grants: vec![grant.clone().into()], ..NewKey::default() };
         let old = key_in(&secret, &keys);
-        if let Some(old) = old.filter(|old| old.grants == new.grants) {
+        if let Some(old) = old.filter(|old| old.grants == [grant]) {
             return print(&format!("The agents keep the key {}: {description}.", old.id));
         }
         let created = client.create_key(&new).await.map_err(creation_failure)?;

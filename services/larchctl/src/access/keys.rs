@@ -1,8 +1,11 @@
 //! `larchctl key`: creates, lists and revokes keys.
 
+use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, Subcommand};
 use http::StatusCode;
-use larch_client::{ClientError, Grant, ListedKey, NewKey};
+use larch_client::ClientError;
+use larch_routes::AccessRole;
+use larch_routes::keys::{GrantText, ListedKey, NewGrant, NewKey};
 use larch_types::{ByteSize, Timestamp};
 use serde_json::{Value, json};
 
@@ -12,9 +15,6 @@ use crate::failure::Failure;
 use crate::process::{block_on, now};
 use crate::terminal::{Cell, Format, Out, OutputArgs, Table, note};
 use crate::times::{format_time, format_utc, parse_duration, parse_time};
-
-const ROLES: [&str; 6] = ["read", "write", "rules", "delete", "monitor", "admin"];
-const CLUSTER_ROLES: [&str; 2] = ["monitor", "admin"];
 
 const COLUMNS: [&str; 9] =
     ["id", "name", "state", "expires", "grants", "daily_scanned_bytes", "source", "creator", "created"];
@@ -47,8 +47,8 @@ pub(crate) struct CreateArgs {
     #[arg(long = "tenant", value_name = "ID")]
     tenants: Vec<String>,
     /// Roles, separated by commas. monitor and admin cover the whole cluster
-    #[arg(long = "role", value_name = "ROLE", value_delimiter = ',', value_parser = ROLES, required = true)]
-    roles: Vec<String>,
+    #[arg(long = "role", value_name = "ROLE", value_delimiter = ',', value_parser = role_parser(), required = true)]
+    roles: Vec<AccessRole>,
     /// Limits the key to these streams. Repeat it to allow further streams
     #[arg(long = "selector", value_name = "SELECTOR")]
     selectors: Vec<String>,
@@ -98,12 +98,12 @@ impl KeyCommand {
 
 impl CreateArgs {
     async fn run(self) -> Result<(), Failure> {
-        let grant = Grant { tenants: self.tenants, roles: self.roles, selectors: self.selectors };
+        let grant = GrantText { tenants: self.tenants, roles: self.roles, selectors: self.selectors };
         check_grant(&grant).map_err(Failure::Usage)?;
         let description = describe_grant(&grant);
         let new = NewKey {
             name: self.name.unwrap_or_default(),
-            grants: vec![grant],
+            grants: vec![grant.into()],
             expires: self.expires.map(format_utc),
             daily_scanned_bytes: self.daily_scanned_bytes,
         };
@@ -113,11 +113,17 @@ impl CreateArgs {
     }
 }
 
+fn role_parser() -> impl TypedValueParser<Value = AccessRole> {
+    let find =
+        |name: String| AccessRole::ALL.into_iter().find(|role| role.name() == name).ok_or("unknown role");
+    PossibleValuesParser::new(AccessRole::ALL.map(AccessRole::name)).try_map(find)
+}
+
 /// The server checks this too, but cannot name the flags.
-fn check_grant(grant: &Grant) -> Result<(), String> {
+fn check_grant(grant: &GrantText) -> Result<(), String> {
     let is_limited = grant.tenants.iter().any(|tenant| tenant != "*") || !grant.selectors.is_empty();
     for role in &grant.roles {
-        let is_for_cluster = CLUSTER_ROLES.contains(&role.as_str());
+        let is_for_cluster = role.is_for_cluster();
         if is_for_cluster && is_limited {
             return Err(format!(
                 "the role {role} covers the whole cluster, so --tenant and --selector cannot limit it: give it a key of \
@@ -176,7 +182,7 @@ fn cells(key: ListedKey) -> [Cell; COLUMNS.len()] {
         Cell::text(key.name),
         Cell::text(state),
         Cell { text: expiry.map_or_else(|| "never".to_owned(), format_time), value: key.expires.into() },
-        Cell { text: grants, value: json!(key.grants) },
+        Cell { text: grants, value: json!(Vec::from_iter(key.grants.into_iter().map(NewGrant::from))) },
         for_programs(key.daily_scanned_bytes.into()),
         for_programs(key.source.into()),
         for_programs(key.creator.into()),

@@ -13,7 +13,7 @@ use std::os::unix::fs::PermissionsExt;
 pub(crate) use agent_key::AgentKeyArgs;
 pub(crate) use file::AccessCommand;
 pub(crate) use keys::KeyCommand;
-use larch_client::Grant;
+use larch_routes::keys::GrantText;
 use larch_types::Secret;
 pub(crate) use whoami::WhoamiArgs;
 
@@ -38,8 +38,8 @@ fn make_output_private() -> io::Result<()> {
 }
 
 /// `read,write on shop if {env="dev"} or {env="test"}`
-fn describe_grant(Grant { tenants, roles, selectors }: &Grant) -> String {
-    let mut text = roles.join(",");
+fn describe_grant(GrantText { tenants, roles, selectors }: &GrantText) -> String {
+    let mut text = Vec::from_iter(roles.iter().map(|role| role.name())).join(",");
     for (word, items, separator) in [("on", tenants, ","), ("if", selectors, " or ")] {
         if !items.is_empty() {
             text.push_str(&format!(" {word} {}", items.join(separator)));

@@ -1,7 +1,8 @@
 //! `larchctl whoami`: shows how the server sees the caller.
 
 use clap::Args;
-use larch_client::{Caller, ClientError};
+use larch_client::ClientError;
+use larch_routes::keys::Caller;
 use larch_types::ByteSize;
 
 use super::describe_grant;
@@ -36,8 +37,8 @@ fn describe(caller: Caller) -> String {
     let mut lines =
         vec![("name", caller.name), ("credential", format!("{} {}", caller.credential, caller.id))];
     lines.extend(caller.expires.map(|time| ("expires", time)));
-    if !caller.groups.is_empty() {
-        lines.push(("groups", caller.groups.join(", ")));
+    if let Some(groups) = caller.groups.filter(|groups| !groups.is_empty()) {
+        lines.push(("groups", groups.join(", ")));
     }
     if caller.grants.is_empty() {
         lines.push(("grant", "none".to_owned()));

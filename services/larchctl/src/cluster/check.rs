@@ -2,6 +2,7 @@
 
 use clap::Args;
 use larch_client::{Client, Direction, PushFormat, Query, QueryResult, Statement, TimeRange};
+use larch_routes::queries::Entry;
 use serde_json::json;
 
 use crate::connect::ConnectArgs;
@@ -123,7 +124,7 @@ async fn count_old_days(client: &Client, time: i64) -> Result<u32, Failure> {
 
 fn first_line(result: &QueryResult) -> Option<&str> {
     let QueryResult::Streams(streams) = result else { return None };
-    let (_, line) = streams.first()?.lines.first()?;
+    let Entry(_, line, _) = streams.first()?.entries.first()?;
     Some(line)
 }
 

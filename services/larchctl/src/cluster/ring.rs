@@ -5,8 +5,9 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 use http::StatusCode;
 use larch_client::{Client, ClientError, Ring};
+use larch_routes::cluster::RingMember;
 use larch_types::Span;
-use serde_json::Value;
+use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use crate::connect::ConnectArgs;
@@ -15,8 +16,6 @@ use crate::process::block_on;
 use crate::report::{Report, ReportArgs};
 use crate::terminal::{note, print};
 use crate::times::parse_duration;
-
-const COLUMNS: [&str; 6] = ["id", "name", "zone", "state", "address", "version"];
 
 /// Enough for the takeover of a lost ingester, which begins after ten minutes by default.
 const DEFAULT_TIMEOUT: &str = "15m";
@@ -92,12 +91,12 @@ async fn status(arguments: StatusArgs) -> Result<(), Failure> {
     let client = connect_to_ring(&arguments.connect)?;
     let Ring { ingesters, blockers, replication_factor } =
         if arguments.wait { wait(&client, arguments.timeout).await? } else { read_ring(&client).await? };
-    let is_healthy = !ingesters.is_empty() && ingesters.iter().all(|ingester| ingester["state"] == "ACTIVE");
+    let is_healthy = !ingesters.is_empty() && ingesters.iter().all(|ingester| ingester.state == "ACTIVE");
     let mut text = table(&ingesters);
     if let Some(blockers) = blockers.filter(|blockers| replication_factor > 1 && !blockers.is_empty()) {
         text.push_str(&format!("\n\nDo not stop another zone:{}", list(&blockers)));
     }
-    Report { text, json: ingesters.into(), is_good: is_healthy || arguments.wait }.print(arguments.report)
+    Report { text, json: json!(ingesters), is_good: is_healthy || arguments.wait }.print(arguments.report)
 }
 
 /// Waits until the cluster can spare any one zone. The server may restart meanwhile.
@@ -155,12 +154,14 @@ fn list(blockers: &[String]) -> String {
     format!("\n{}", blockers.join("\n")).replace('\n', "\n  ")
 }
 
-fn table(ingesters: &[Value]) -> String {
-    let mut lines = vec![String::new(); ingesters.len() + 1];
-    for column in COLUMNS {
-        let title = column.to_uppercase();
-        let mut cells = vec![title.as_str()];
-        cells.extend(ingesters.iter().map(|ingester| ingester[column].as_str().unwrap_or_default()));
+fn table(ingesters: &[RingMember]) -> String {
+    let mut rows = vec![["ID", "NAME", "ZONE", "STATE", "ADDRESS", "VERSION"]];
+    for RingMember { id, name, zone, state, address, version, .. } in ingesters {
+        rows.push([id, name, zone, state, address, version].map(String::as_str));
+    }
+    let mut lines = vec![String::new(); rows.len()];
+    for column in 0..rows[0].len() {
+        let cells = Vec::from_iter(rows.iter().map(|row| row[column]));
         let width = cells.iter().map(|cell| cell.len()).max().unwrap_or(0) + 2;
         for (line, cell) in lines.iter_mut().zip(cells) {
             line.push_str(&format!("{cell:width$}"));
@@ -171,7 +172,7 @@ fn table(ingesters: &[Value]) -> String {
 
 async fn forget(ForgetArgs { id, accept_loss, connect }: ForgetArgs) -> Result<(), Failure> {
     let ring = read_ring(&connect_to_ring(&connect)?).await?;
-    if ring.ingesters.iter().all(|ingester| ingester["id"] != id) {
+    if ring.ingesters.iter().all(|ingester| ingester.id != id) {
         return Err(Failure::Usage(format!("no ingester has the id {id}; see larchctl ring status")));
     }
     match connect.connect()?.forget_ingester(&id, accept_loss).await {

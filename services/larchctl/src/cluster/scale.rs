@@ -4,7 +4,7 @@
 
 use clap::Args;
 use larch_client::{Client, Ring};
-use serde_json::Value;
+use larch_routes::cluster::RingMember;
 
 use super::ring::{connect_to_ring, read_ring};
 use crate::connect::{ConnectArgs, Server};
@@ -71,15 +71,15 @@ impl ScaleArgs {
 }
 
 /// Calls each ingester with the scheme and port of `entry`, because the ring has only its gRPC address.
-async fn prepare(entry: &Server, surplus: &[&Value]) -> Result<String, Failure> {
+async fn prepare(entry: &Server, surplus: &[&RingMember]) -> Result<String, Failure> {
     let mut names = Vec::new();
     for ingester in surplus {
-        let address = text(ingester, "address");
+        let address = &ingester.address;
         let (host, _) = address
             .rsplit_once(':')
             .ok_or_else(|| Failure::Server(format!("{address:?} is not host:port")))?;
         Client::new(entry.endpoint.with_host(host)?, &entry.options)?.prepare_shutdown().await?;
-        names.push(text(ingester, "name"));
+        names.push(ingester.name.as_str());
     }
     if names.is_empty() {
         return Ok("no ingester has to leave".to_owned());
@@ -88,20 +88,20 @@ async fn prepare(entry: &Server, surplus: &[&Value]) -> Result<String, Failure> 
 }
 
 /// The ingesters that have to leave, or the reason why the new size is not safe.
-fn surplus<'a>(ring: &'a Ring, set: &str, replicas: u64) -> Result<Vec<&'a Value>, String> {
+fn surplus<'a>(ring: &'a Ring, set: &str, replicas: u64) -> Result<Vec<&'a RingMember>, String> {
     if ring.blockers.is_none() && replicas > 1 {
         return Err(format!(
             "{set} runs alone, so further pods would answer without its lines: first upgrade with a bucket and \
              one replica"
         ));
     }
-    let is_surplus = |ingester: &&Value| {
-        let number = text(ingester, "name").strip_prefix(set).and_then(|rest| rest.strip_prefix('-'));
+    let is_surplus = |ingester: &&RingMember| {
+        let number = ingester.name.strip_prefix(set).and_then(|rest| rest.strip_prefix('-'));
         let number = number.and_then(|number| number.parse::<u64>().ok());
         // The others are taking over a lost one already.
-        number.is_some_and(|number| number >= replicas) && ingester["state"] != "LOST"
+        number.is_some_and(|number| number >= replicas) && ingester.state != "LOST"
     };
-    let surplus: Vec<&Value> = ring.ingesters.iter().filter(is_surplus).collect();
+    let surplus: Vec<&RingMember> = ring.ingesters.iter().filter(is_surplus).collect();
     let factor = ring.replication_factor;
     if !surplus.is_empty() && replicas < factor {
         return Err(format!(
@@ -109,35 +109,31 @@ fn surplus<'a>(ring: &'a Ring, set: &str, replicas: u64) -> Result<Vec<&'a Value
              upgrade with a lower replication factor"
         ));
     }
-    if let Some(silent) = surplus.iter().find(|ingester| ingester["state"] == "UNHEALTHY") {
+    if let Some(silent) = surplus.iter().find(|ingester| ingester.state == "UNHEALTHY") {
         return Err(format!(
             "{} does not answer, so it cannot upload its lines: start it, or give it up with `larchctl ring \
              forget {}`",
-            text(silent, "name"),
-            text(silent, "id")
+            silent.name, silent.id
         ));
     }
     Ok(surplus)
 }
 
-fn text<'a>(ingester: &'a Value, key: &str) -> &'a str {
-    ingester[key].as_str().unwrap_or_default()
-}
-
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
 
     /// The pods of the set `a` have these states. Returns the names of those that leave, or the refusal.
     fn check(states: &[&str], replication_factor: u64, replicas: u64) -> String {
-        let pod = |(number, state)| json!({"name": format!("a-{number}"), "state": state});
-        let mut ingesters: Vec<Value> = states.iter().enumerate().map(pod).collect();
-        ingesters.push(json!({"name": "a-b-9", "state": "ACTIVE"}));
+        let pod = |(number, state): (usize, &&str)| RingMember {
+            name: format!("a-{number}"),
+            state: (*state).to_owned(),
+            ..RingMember::default()
+        };
+        let mut ingesters: Vec<RingMember> = states.iter().enumerate().map(pod).collect();
+        ingesters.push(RingMember { name: "a-b-9".to_owned(), ..pod((9, &"ACTIVE")) });
         let ring = Ring { ingesters, blockers: Some(Vec::new()), replication_factor };
-        let names =
-            |surplus: Vec<&Value>| surplus.iter().map(|pod| text(pod, "name").to_owned() + " ").collect();
+        let names = |surplus: Vec<&RingMember>| surplus.iter().map(|pod| pod.name.clone() + " ").collect();
         surplus(&ring, "a", replicas).map_or_else(|refusal| refusal, names)
     }
 

@@ -11,6 +11,7 @@ use std::path::PathBuf;
 
 use clap::{Args, FromArgMatches};
 use larch_client::{Client, ClientCertificate, ClientOptions, Credentials, Endpoint, Retries, TlsOptions};
+use larch_routes::operations::BUILD_INFO;
 use larch_types::{Secret, Span};
 use serde::Deserialize;
 pub(crate) use source::SourceArgs;
@@ -131,7 +132,7 @@ impl ConnectArgs {
     /// Like [`Self::connect_patiently`], but a wrong address fails at once, unless the user asks for retries.
     pub(crate) async fn connect_if_reachable(&self) -> Result<Client, Failure> {
         let mut probe = http::Request::default();
-        *probe.uri_mut() = http::Uri::from_static("/loki/api/v1/status/buildinfo");
+        *probe.uri_mut() = http::Uri::from_static(BUILD_INFO.path);
         self.connect()?.send(probe).await?;
         self.connect_patiently()
     }

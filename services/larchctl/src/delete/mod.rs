@@ -4,7 +4,9 @@ mod preview;
 
 use clap::{Args, Subcommand};
 use http::StatusCode;
-use larch_client::{CancelForce, Client, ClientError, DeleteRequest};
+use larch_client::{CancelForce, Client, ClientError};
+use larch_routes::Seconds;
+use larch_routes::deletes::ListedDelete;
 use larch_types::{Span, Timestamp};
 use serde_json::Value;
 
@@ -193,7 +195,7 @@ impl CancelArgs {
     }
 }
 
-async fn fetch(client: &Client) -> Result<Vec<DeleteRequest>, Failure> {
+async fn fetch(client: &Client) -> Result<Vec<ListedDelete>, Failure> {
     client.deletes().await.map_err(|error| explain(error, client))
 }
 
@@ -212,7 +214,7 @@ fn explain(error: ClientError, client: &Client) -> Failure {
     }
 }
 
-pub(crate) fn range_of(request: &DeleteRequest) -> Range {
+pub(crate) fn range_of(request: &ListedDelete) -> Range {
     let exact =
         request.exact_range.as_ref().and_then(|[start, end]| start.parse().ok().zip(end.parse().ok()));
     let (start, end): (Timestamp, Timestamp) =
@@ -220,6 +222,6 @@ pub(crate) fn range_of(request: &DeleteRequest) -> Range {
     Range { start, end: end.plus(NANOSECOND) }
 }
 
-fn from_seconds(seconds: f64) -> Timestamp {
+fn from_seconds(Seconds(seconds): Seconds) -> Timestamp {
     Timestamp::from_millis((seconds * 1000.0).round() as i64)
 }

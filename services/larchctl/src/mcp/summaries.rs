@@ -4,11 +4,10 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use http::StatusCode;
-use larch_client::{
-    Client, ClientError, FieldQuery, FieldsResponse, LabelSet, Point, Query, QueryResult, TopField,
-    VolumeQuery,
-};
+use larch_client::{Client, ClientError, LabelSet, Point, Query, QueryResult, VolumeQuery};
 use larch_logql::LogExpr;
+use larch_routes::answer::Answer;
+use larch_routes::explore::{FIELDS, TopField, TopFields};
 use larch_types::{ByteSize, Span, Timestamp};
 use serde_json::{Value, json};
 
@@ -61,10 +60,16 @@ pub(super) async fn fields(backend: &Backend, arguments: &Arguments) -> Result<L
     let names = arguments.labels("names")?;
     let bytes = backend.measure(&query, range).await?;
     let reason = if backend.allows(bytes) {
-        let limit = Some(if names.is_empty() { FEW_VALUES } else { MANY_VALUES });
-        let request =
-            FieldQuery { text: query.to_string(), names: names.clone(), limit, ..FieldQuery::default() };
-        match backend.client.fields(&request, &range.parameters()).await.and_then(|json| json.decode()) {
+        let limit = if names.is_empty() { FEW_VALUES } else { MANY_VALUES }.to_string();
+        let text = query.to_string();
+        let mut parameters = vec![("query", Some(text.as_str())), ("limit", Some(limit.as_str()))];
+        parameters.extend(names.iter().map(|name| ("field", Some(name.as_str()))));
+        match backend
+            .client
+            .get(&FIELDS, &range.parameters(), &parameters)
+            .await
+            .and_then(|json| json.decode())
+        {
             Err(error) if lacks_endpoint(&error) => {
                 "This server does not count values: use `count` with `by`."
             }
@@ -183,7 +188,7 @@ async fn read_sizes(
     Ok(flatten(result).into_iter().filter_map(size).collect())
 }
 
-fn list_fields(FieldsResponse { data, warnings }: FieldsResponse, range: Range) -> Listing {
+fn list_fields(Answer { data, warnings, .. }: Answer<TopFields>, range: Range) -> Listing {
     let mut title = format!(
         "Fields of {} lines {}. `top` has the most frequent values with their numbers of lines.",
         data.rows,
@@ -221,9 +226,13 @@ async fn counts_without_lines(
     if !larch_logql::parse_metric(text).is_ok_and(|metric| larch_logql::countable(&metric).is_some()) {
         return Ok(false);
     }
-    let request = FieldQuery { text: selector_of(query), ..FieldQuery::default() };
+    let selector = selector_of(query);
     let instant = Range { start: range.end.minus(NANOSECOND), ..range };
-    match client.fields(&request, &instant.parameters()).await.and_then(|json| json.decode()) {
+    match client
+        .get(&FIELDS, &instant.parameters(), &[("query", Some(&selector))])
+        .await
+        .and_then(|json| json.decode())
+    {
         Err(error) if lacks_endpoint(&error) => Ok(false),
         response => response.map(|_| true),
     }

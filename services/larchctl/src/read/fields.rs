@@ -1,7 +1,8 @@
 //! `fields` and `patterns`: show what the lines of a selection look like.
 
 use clap::Args;
-use larch_client::{Client, FieldQuery, TopField, TopFields};
+use larch_client::Client;
+use larch_routes::explore::{FIELDS, TopField, TopFields};
 use serde_json::{Value, json};
 
 use crate::complete::selectors;
@@ -59,17 +60,25 @@ pub(crate) fn fields(args: &FieldsArgs) -> Result<(), Failure> {
     let text = parse_log_query(&args.query)?.to_string();
     let range = args.range.resolve()?;
     let limit = args.limit.or(args.names.is_empty().then_some(VALUES_IN_OVERVIEW));
-    let query = FieldQuery { text, names: args.names.clone(), limit, ..FieldQuery::default() };
+    let limit = limit.map(|limit| limit.to_string());
+    let mut parameters = vec![("query", Some(text.as_str())), ("limit", limit.as_deref())];
+    parameters.extend(args.names.iter().map(|name| ("field", Some(name.as_str()))));
     block_on(async {
         let client = args.connect.connect()?;
         let mut warnings = Vec::new();
-        let table = match client.fields(&query, &range.parameters()).await.and_then(|json| json.decode()) {
+        let table = match client
+            .get(&FIELDS, &range.parameters(), &parameters)
+            .await
+            .and_then(|json| json.decode())
+        {
             Ok(response) => {
                 warnings = response.warnings;
                 describe_limits(&response.data, &args.names, range);
                 if args.names.is_empty() { overview(&response.data) } else { top_values(&response.data) }
             }
-            Err(error) if lacks_endpoint(&error) => detected_fields(&client, &query, range).await?,
+            Err(error) if lacks_endpoint(&error) => {
+                detected_fields(&client, &text, &args.names, range).await?
+            }
             Err(error) => return Err(error.into()),
         };
         table.write(&mut Out::new(args.output.color), args.output.format)?;
@@ -150,13 +159,16 @@ fn top_values(data: &TopFields) -> Table {
 }
 
 /// Lists fields through Loki's `detected_fields`.
-async fn detected_fields(client: &Client, query: &FieldQuery, range: Range) -> Result<Table, Failure> {
-    let fields = client.detected_fields(&query.text, &range.parameters()).await?;
+async fn detected_fields(
+    client: &Client,
+    query: &str,
+    names: &[String],
+    range: Range,
+) -> Result<Table, Failure> {
+    let fields = client.detected_fields(query, &range.parameters()).await?;
     note("This server does not count values. These are the fields of the newest 100 lines.");
     let mut table = Table::new(&["field", "type", "source", "values"]);
-    for field in
-        fields.into_iter().filter(|field| query.names.is_empty() || query.names.contains(&field.name))
-    {
+    for field in fields.into_iter().filter(|field| names.is_empty() || names.contains(&field.name)) {
         let source = field.parsers.map_or_else(|| "metadata".to_owned(), |parsers| parsers.join(","));
         table.add(vec![
             Cell::text(field.name),

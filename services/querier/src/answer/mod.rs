@@ -20,9 +20,7 @@ mod volume;
 
 use std::time::Duration;
 
-use larch_proto::{
-    AnswerPath, NeedleGroup, PageQuestion, QueryStatistics, Question, ResultSummary, Selector,
-};
+use larch_proto::{AnswerPath, QueryStatistics, Question, ResultSummary};
 use larch_rpc::CallError;
 use tracing::debug;
 
@@ -133,59 +131,5 @@ impl Execution {
     fn with_reason(mut self, path: &str, reason: impl std::fmt::Display) -> Self {
         self.reasons.push(format!("{path}: {reason}"));
         self
-    }
-}
-
-/// Kind of a question, for metrics and logs.
-pub(crate) fn question_kind(question: &Question) -> &'static str {
-    match question {
-        Question::Logs { .. } => "logs",
-        Question::Page(_) => "page",
-        Question::Metric { .. } => "metric",
-        Question::Fields { .. } => "fields",
-        Question::Table(_) => "table",
-        Question::Labels { .. } => "labels",
-        Question::Volume { .. } => "volume",
-        Question::Stats { .. } => "stats",
-        Question::Estimate { .. } => "estimate",
-        Question::Patterns { .. } => "patterns",
-    }
-}
-
-/// Size of the query, or of the selectors and needles.
-pub(crate) fn question_bytes(question: &Question) -> usize {
-    let selector_bytes = |any_of: &[Selector]| -> usize {
-        let matchers = any_of.iter().flat_map(|selector| &selector.matchers);
-        matchers.map(|matcher| matcher.name.len() + matcher.value.len()).sum()
-    };
-    match question {
-        Question::Logs { query, .. }
-        | Question::Page(PageQuestion { query, .. })
-        | Question::Metric { query, .. } => query.len(),
-        Question::Fields { query, names } => query.len() + names.iter().map(String::len).sum::<usize>(),
-        Question::Table(question) => question.bytes(),
-        Question::Labels { any_of, .. }
-        | Question::Volume { any_of, .. }
-        | Question::Stats { any_of }
-        | Question::Patterns { any_of, .. } => selector_bytes(any_of),
-        Question::Estimate { any_of, needles } => {
-            selector_bytes(any_of) + needles.iter().map(NeedleGroup::bytes).sum::<usize>()
-        }
-    }
-}
-
-/// Text of the query, for logs. Empty for questions that have only selectors.
-pub(crate) fn question_text(question: &Question) -> &str {
-    match question {
-        Question::Logs { query, .. }
-        | Question::Page(PageQuestion { query, .. })
-        | Question::Metric { query, .. }
-        | Question::Fields { query, .. } => query,
-        Question::Table(question) => &question.filter,
-        Question::Labels { .. }
-        | Question::Volume { .. }
-        | Question::Stats { .. }
-        | Question::Estimate { .. }
-        | Question::Patterns { .. } => "",
     }
 }

@@ -18,10 +18,9 @@ use std::collections::HashMap;
 use std::sync::{Arc, OnceLock};
 
 use axum::Router;
-use axum::routing::get;
-use http::StatusCode;
 use larch_api::Tenancy;
-use larch_runtime::{FairQueue, ReadThreads, Scope};
+use larch_routes::queries::{LEGACY_TAIL, TAIL};
+use larch_runtime::{FairQueue, Handlers, ReadThreads, Scope};
 use larch_types::TenantId;
 use parking_lot::Mutex;
 
@@ -86,11 +85,10 @@ impl Tails {
     }
 
     pub(crate) fn routes(self: &Arc<Self>) -> Router {
-        let refused = async || StatusCode::METHOD_NOT_ALLOWED;
-        Router::new()
-            .route("/loki/api/v1/tail", get(handler::current).head(refused))
-            .route("/api/prom/tail", get(handler::legacy).head(refused))
-            .with_state(Arc::clone(self))
+        Handlers::new(Arc::clone(self))
+            .add(&TAIL, handler::current)
+            .add(&LEGACY_TAIL, handler::legacy)
+            .into_router()
     }
 
     /// Registers a new tail. Returns the error text if there are too many; the text for the tenant's limit is

@@ -14,7 +14,7 @@ use tokio::sync::mpsc;
 use tracing::{Instrument, debug, info, info_span};
 
 use super::Worker;
-use crate::answer::{Output, answer, question_bytes, question_kind, question_text};
+use crate::answer::{Output, answer};
 use crate::cpu::{Cpu, LONG_QUERY_BYTES};
 use crate::rows::nanos;
 use crate::slots::Slot;
@@ -70,11 +70,7 @@ impl Worker {
             }
         };
         let took = self.deps.env.clock.monotonic().since(received);
-        self.deps
-            .metrics
-            .piece_duration
-            .with([question_kind(&piece.question), &status])
-            .observe_duration(took);
+        self.deps.metrics.piece_duration.with([piece.question.kind(), &status]).observe_duration(took);
     }
 
     /// Sends all parts of the answer, including the last one.
@@ -114,7 +110,7 @@ impl Worker {
         let call = CallContext { deadline: deadline.before_reply(), ..call };
         let mut task = Task::new(&self.deps, piece, call, cpu)?;
         let question = piece.question.clone();
-        let is_long = question_bytes(&question) > LONG_QUERY_BYTES;
+        let is_long = question.bytes() > LONG_QUERY_BYTES;
         // Boxed, because the future has the state of every kind of question.
         let work = Box::pin(async move { answer(&mut task, &question, &output).await });
         let running = self.threads.run(paying_tenant(piece)?, || is_long, work);
@@ -124,11 +120,11 @@ impl Worker {
 
     /// Logs one line for each piece. It has the fields that dashboards and alerts for Loki's logs use.
     fn log_answer(&self, piece: &Piece, end: &Result<ResultSummary, CallError>, took: Duration) {
-        let kind = question_kind(&piece.question);
+        let kind = piece.question.kind();
         let status = end.as_ref().map_or_else(|error| error.kind().http(), |_| 200);
         self.deps.metrics.query_latency.with([kind, &status.to_string()]).observe_duration(took);
         let statistics = end.as_ref().map(|done| done.statistics).unwrap_or_default();
-        let query = question_text(&piece.question);
+        let query = piece.question.text();
         let error = end.as_ref().err().map(CallError::text);
         info!(
             component = "querier",

@@ -4,7 +4,7 @@ use larch_types::Span;
 
 /// Types in the order in which they are tried.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum FieldKind {
+pub(crate) enum FieldKind {
     Integer,
     Number,
     Boolean,
@@ -14,7 +14,7 @@ pub(super) enum FieldKind {
 }
 
 impl FieldKind {
-    pub(super) const fn name(self) -> &'static str {
+    pub(crate) const fn name(self) -> &'static str {
         match self {
             Self::Integer => "int",
             Self::Number => "float",
@@ -29,7 +29,7 @@ impl FieldKind {
 /// Words that Go parses as booleans. `0` and `1` are integers.
 const BOOLEANS: [&str; 10] = ["t", "T", "TRUE", "true", "True", "f", "F", "FALSE", "false", "False"];
 
-pub(super) fn kind_of(value: &str) -> FieldKind {
+pub(crate) fn kind_of(value: &str) -> FieldKind {
     if value.parse::<i64>().is_ok() {
         FieldKind::Integer
     } else if is_number(value) {

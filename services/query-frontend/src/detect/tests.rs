@@ -55,7 +55,13 @@ fn fields_of(rows: &[RowText<'_>], query: FieldQuery) -> FieldDetector {
 fn shown(fields: FieldDetector) -> Vec<String> {
     let line = |field: DetectedField| {
         let path = field.json_path.join("/");
-        format!("{} {} {} {} {path}", field.label, field.kind, field.cardinality, field.parsers.join("+"))
+        format!(
+            "{} {} {} {} {path}",
+            field.name,
+            field.kind,
+            field.cardinality,
+            field.parsers.unwrap_or_default().join("+")
+        )
     };
     fields.into_fields().into_iter().map(line).collect()
 }

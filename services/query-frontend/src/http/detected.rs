@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
-use larch_api::{
-    DetectedFieldsRequest, JsonBody, SelectorRequest, detected_fields, detected_labels, detected_values,
-};
+use larch_api::{DetectedFieldsRequest, JsonBody, SelectorRequest};
 use larch_logql::{Expr, StopFlag, parse_log};
 use larch_proto::{Direction, LabelsQuery};
+use larch_routes::explore::{
+    DETECTED_FIELD_VALUES, DETECTED_FIELDS, DETECTED_LABELS, DetectedFields, DetectedLabels, DetectedValues,
+};
 
 use super::execute::{Execution, LogParams, QueryResult};
 use super::labels::{optional_selector, search};
@@ -23,21 +24,25 @@ pub(super) async fn labels(execution: &mut Execution<'_>) -> Result<JsonBody, Re
     let mut results = search(execution, selectors, params.bounds, LabelsQuery::Series).await?;
     let sets = join::label_sets(&join::texts(&mut results))?;
     let has_tenant_label = execution.request.access.tenants.single().is_err();
-    Ok(JsonBody::whole(detected_labels(&detect_labels(&sets, has_tenant_label))))
+    Ok(JsonBody::of(&DETECTED_LABELS, &DetectedLabels { labels: detect_labels(&sets, has_tenant_label) }))
 }
 
 pub(super) async fn fields(execution: &mut Execution<'_>) -> Result<JsonBody, ReadError> {
     let params = DetectedFieldsRequest::read(&execution.request.form, execution.request.now)?;
     let fields = detect_fields(execution, &params, FieldQuery::Fields(params.limit)).await?;
-    Ok(JsonBody::whole(detected_fields(&fields.into_fields(), params.limit)))
+    let fields = Some(fields.into_fields()).filter(|fields| !fields.is_empty());
+    let limit = fields.is_some().then_some(params.limit);
+    Ok(JsonBody::of(&DETECTED_FIELDS, &DetectedFields { fields, limit }))
 }
 
-pub(super) async fn values(execution: &mut Execution<'_>, name: &str) -> Result<JsonBody, ReadError> {
+pub(super) async fn values(execution: &mut Execution<'_>) -> Result<JsonBody, ReadError> {
+    let name = execution.request.form.get("name");
     let params = DetectedFieldsRequest::read(&execution.request.form, execution.request.now)?;
     let fields = detect_fields(execution, &params, FieldQuery::Values(name.to_owned())).await?;
     let mut values = fields.into_values();
     values.truncate(usize::try_from(params.limit).unwrap_or(usize::MAX));
-    Ok(JsonBody::whole(detected_values(&values, params.limit)))
+    let limit = (!values.is_empty()).then_some(params.limit);
+    Ok(JsonBody::of(&DETECTED_FIELD_VALUES, &DetectedValues { values, limit }))
 }
 
 /// Collects fields from the newest rows.

@@ -2,7 +2,6 @@
 
 mod estimate;
 mod explain;
-mod fields;
 mod logs;
 mod metadata;
 mod metric;
@@ -124,17 +123,21 @@ impl<'a> Execution<'a> {
         Ok(Some(bounds))
     }
 
-    fn check_enabled(&self) -> Result<(), LimitError> {
+    pub(super) fn check_enabled(&self) -> Result<(), LimitError> {
         if self.limits.parallelism == 0 { Err(LimitError::Disabled) } else { Ok(()) }
     }
 
     /// Allows caching for ranges that are old enough. Newer rows are still in ingesters and may change.
-    fn cache_policy(&self, cache: Option<&Arc<ResultCache>>, freshness: Span) -> Option<CachePolicy> {
+    pub(super) fn cache_policy(
+        &self,
+        cache: Option<&Arc<ResultCache>>,
+        freshness: Span,
+    ) -> Option<CachePolicy> {
         let cache = cache.filter(|_| !self.request.no_cache)?;
         Some(CachePolicy { cache: Arc::clone(cache), until: self.request.now.minus(freshness) })
     }
 
-    fn piece_template(&self, tenants: Vec<PieceTenant>, max_series: u32) -> PieceTemplate {
+    pub(super) fn piece_template(&self, tenants: Vec<PieceTenant>, max_series: u32) -> PieceTemplate {
         PieceTemplate {
             tenants,
             request: self.request.id.clone(),
@@ -146,11 +149,15 @@ impl<'a> Execution<'a> {
         }
     }
 
-    fn new_pieces(&self) -> PieceList {
+    pub(super) fn new_pieces(&self) -> PieceList {
         PieceList::new(Memory::of(&self.request.memory), self.limits.parallelism)
     }
 
-    async fn run_pieces(&self, list: PieceList, sharing: Sharing) -> Result<Vec<PieceResult>, ReadError> {
+    pub(super) async fn run_pieces(
+        &self,
+        list: PieceList,
+        sharing: Sharing,
+    ) -> Result<Vec<PieceResult>, ReadError> {
         self.run_pieces_within(list, sharing, &self.request.memory).await
     }
 
@@ -189,7 +196,7 @@ impl<'a> Execution<'a> {
     }
 
     /// Sums the statistics of all pieces.
-    fn finish(&self, results: Vec<PieceResult>, counts: PieceCounts) -> QueryResult {
+    pub(super) fn finish(&self, results: Vec<PieceResult>, counts: PieceCounts) -> QueryResult {
         let (mut statistics, warnings) = join::sum_statistics(&results);
         statistics.exec = self.elapsed();
         statistics.splits = counts.ranges as u64;
@@ -202,8 +209,8 @@ impl<'a> Execution<'a> {
 
 /// Number of pieces of a query.
 #[derive(Debug, Clone, Copy, Default)]
-struct PieceCounts {
-    ranges: usize,
+pub(super) struct PieceCounts {
+    pub(super) ranges: usize,
     /// Pieces of all time ranges together; zero if the query was not split by stream.
-    shards: usize,
+    pub(super) shards: usize,
 }

@@ -6,8 +6,9 @@ use axum::extract::{Request, State};
 use axum::response::Response;
 use http::StatusCode;
 use http::header::{CONTENT_TYPE, HeaderValue};
-use larch_api::{JsonBody, format_answer};
+use larch_api::JsonBody;
 use larch_logql::{parse, pretty};
+use larch_routes::queries::{FORMAT_QUERY, FormattedQuery};
 use larch_types::TenantSet;
 
 use super::request::RawRequest;
@@ -38,10 +39,10 @@ async fn receive(frontend: &Frontend, request: Request) -> Result<Response, Read
 
 fn answer(raw: &RawRequest) -> Result<Response, ReadError> {
     let (status, body) = match parse(raw.form()?.get("query")) {
-        Ok(expr) => (StatusCode::OK, format_answer(Ok(&pretty(&expr)))),
-        Err(error) => (StatusCode::BAD_REQUEST, format_answer(Err(&error.to_string()))),
+        Ok(expr) => (StatusCode::OK, FormattedQuery::Success { data: pretty(&expr) }),
+        Err(error) => (StatusCode::BAD_REQUEST, FormattedQuery::InvalidQuery { error: error.to_string() }),
     };
-    let mut response = json_response(JsonBody::whole(body), Some(Arc::clone(&raw.memory)));
+    let mut response = json_response(JsonBody::of(&FORMAT_QUERY, &body), Some(Arc::clone(&raw.memory)));
     if response.status().is_success() {
         *response.status_mut() = status;
         response.headers_mut().insert(CONTENT_TYPE, JSON);

@@ -6,12 +6,12 @@ use axum::extract::{Request, State};
 use axum::response::Response;
 use larch_api::INTERFACE_VERSION;
 use larch_api::{
-    Aggregation, JsonBody, PatternsRequest, SelectorRequest, VolumeRequest,
-    drilldown_limits as limits_answer, hide_limits, index_statistics, patterns as pattern_answer,
-    shards as shard_answer, volumes,
+    Aggregation, JsonBody, PatternsRequest, SelectorRequest, VolumeRequest, hide_limits, index_statistics,
+    patterns as pattern_answer, shards as shard_answer, volumes,
 };
 use larch_logql::{Expr, LogExpr, ParseError, parse_any_selector, parse_selector};
 use larch_proto::{Estimate, Question};
+use larch_routes::explore::{DRILLDOWN_LIMITS, DrilldownLimits};
 use larch_types::Matcher;
 
 use super::execute::{Execution, StreamSelection};
@@ -24,7 +24,7 @@ use crate::run::add_estimate;
 
 pub(super) async fn stats(execution: &mut Execution<'_>) -> Result<JsonBody, ReadError> {
     let params = SelectorRequest::read(&execution.request.form, execution.request.now)?;
-    Ok(JsonBody::whole(index_statistics(&count(execution, QueryType::Stats, &params).await?)))
+    Ok(index_statistics(&count(execution, QueryType::Stats, &params).await?))
 }
 
 /// Returns a single shard with all streams, because clients cannot plan shards here.
@@ -96,11 +96,11 @@ pub(super) async fn patterns(execution: &mut Execution<'_>) -> Result<JsonBody, 
     execution.check_log_query(&expr, &query, 0)?;
     let selection = execution.select_streams(vec![matchers], bounds)?;
     let Some(StreamSelection { tenants, any_of, range }) = selection else {
-        return Ok(JsonBody::whole(pattern_answer(&[])));
+        return Ok(pattern_answer(Vec::new()));
     };
     let mut results =
         execution.run_metadata_query(tenants, Question::Patterns { any_of, step }, range).await?;
-    Ok(JsonBody::whole(pattern_answer(&join::patterns(&mut results))))
+    Ok(pattern_answer(join::patterns(&mut results)))
 }
 
 /// Returns the limits that a tenant may read.
@@ -109,7 +109,9 @@ pub(super) async fn drilldown_limits(State(frontend): State<Arc<Frontend>>, requ
         Ok(access) => {
             let mut limits = frontend.limits.limits(&access.tenant).published(&frontend.published);
             hide_limits(&mut limits, &access.policy);
-            json_response(JsonBody::whole(limits_answer(limits, INTERFACE_VERSION)), None)
+            let answer =
+                DrilldownLimits { limits, pattern_ingester_enabled: true, version: INTERFACE_VERSION };
+            json_response(JsonBody::of(&DRILLDOWN_LIMITS, &answer), None)
         }
         Err(error) => error_response(&error.into()),
     }

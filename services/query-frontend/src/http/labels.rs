@@ -19,11 +19,8 @@ pub(super) async fn names(execution: &mut Execution<'_>, legacy: bool) -> Result
     Ok(if legacy { legacy_list(names) } else { name_list(names) })
 }
 
-pub(super) async fn values(
-    execution: &mut Execution<'_>,
-    name: &str,
-    legacy: bool,
-) -> Result<JsonBody, ReadError> {
+pub(super) async fn values(execution: &mut Execution<'_>, legacy: bool) -> Result<JsonBody, ReadError> {
+    let name = execution.request.form.get("name");
     let params = SelectorRequest::read(&execution.request.form, execution.request.now)?;
     let values = if name == TENANT_LABEL {
         execution.request.access.tenants.as_slice().iter().map(ToString::to_string).collect()

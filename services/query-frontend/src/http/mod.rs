@@ -2,7 +2,6 @@
 
 mod compress;
 mod detected;
-mod endpoint;
 mod execute;
 mod fields;
 mod format_query;

@@ -11,6 +11,7 @@ use http::{HeaderMap, HeaderName, Method};
 use http_body_util::Limited;
 use larch_api::{EncodingFlags, Form, ParamError, QueryTags, ReadAccess, TenantError};
 use larch_logql::QueryBudget;
+use larch_routes::Route;
 use larch_runtime::{BodyError, SECRET_HEADERS};
 use larch_telemetry::outgoing_trace;
 use larch_types::{InvalidTenant, RequestId, TenantSet, Timestamp, TraceContext};
@@ -96,8 +97,14 @@ impl RawRequest {
 }
 
 impl ReadRequest {
-    pub(super) fn parse(frontend: &Frontend, access: ReadAccess, raw: RawRequest) -> Result<Self, ReadError> {
-        let form = raw.form()?;
+    pub(super) fn parse(
+        frontend: &Frontend,
+        route: &Route,
+        segment: Option<String>,
+        access: ReadAccess,
+        raw: RawRequest,
+    ) -> Result<Self, ReadError> {
+        let form = raw.form()?.for_route(route, segment);
         let RawRequest { memory, parts, .. } = raw;
         let user =
             access.tenants.as_slice().iter().map(|tenant| tenant.as_str()).collect::<Vec<_>>().join("|");

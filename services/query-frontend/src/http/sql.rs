@@ -16,6 +16,7 @@ use http::header::{CONTENT_TYPE, X_CONTENT_TYPE_OPTIONS};
 use http::{HeaderName, HeaderValue};
 use larch_api::{Bounds, ReadAccess, SqlRequest, sql_table};
 use larch_proto::sql::Format;
+use larch_routes::sql::SQL;
 use tokio::sync::{mpsc, oneshot};
 use tracing::{Instrument, Span};
 
@@ -76,11 +77,11 @@ async fn answer(
 ) -> Result<Response, ReadError> {
     // Unlike for LogQL, a client has no other way to learn or limit what a statement reads.
     let header_limits = raw.limits();
-    let request = ReadRequest { header_limits, ..ReadRequest::parse(&frontend, access, raw)? };
+    let request = ReadRequest { header_limits, ..ReadRequest::parse(&frontend, &SQL, None, access, raw)? };
     Span::current().record("tenant", request.user.as_str());
     let params = SqlRequest::read(&request.form, request.now)?;
     let format = params.statement.format();
-    let mut execution = Execution::begin(&frontend, &request, "sql");
+    let mut execution = Execution::begin(&frontend, &request, SQL.name);
     let mut table = Vec::new();
     let sink = if format == Format::Json { Sink::Table(&mut table) } else { Sink::Stream(parts) };
     let response = match run_statement(&mut execution, &params, sink).await {

@@ -78,7 +78,8 @@ pub(crate) enum QueryType {
     Patterns,
     DetectedLabels,
     DetectedFields,
-    Fields,
+    /// A route of Larch's own, by its name.
+    Route(&'static str),
     Sql,
 }
 
@@ -107,7 +108,7 @@ impl QueryType {
             Self::Patterns => "patterns",
             Self::DetectedLabels => "detected_labels",
             Self::DetectedFields => "detected_fields",
-            Self::Fields => "fields",
+            Self::Route(name) => name,
             Self::Sql => "sql",
         }
     }

@@ -10,10 +10,12 @@ use http::header::{CONTENT_TYPE, HeaderValue};
 use http::request::Parts;
 use larch_api::{Authority, TenantAccess, TenantError};
 use larch_logql::Memory;
+use larch_routes::JsonRoute;
+use larch_routes::rules::PrometheusAnswer;
 use larch_rules::RuleGroup;
-use larch_runtime::{json, plain};
+use larch_runtime::{json, plain, success};
 use larch_types::TenantId;
-use serde_json::{Value, json as value};
+use serde::Serialize;
 use tracing::warn;
 
 use crate::ruler::Ruler;
@@ -76,7 +78,10 @@ impl IntoResponse for Refusal {
     fn into_response(self) -> Response {
         match self {
             Self::Text(status, text) => plain(status, format!("{text}\n")),
-            Self::Json { status, kind, text } => json(status, &envelope("error", Value::Null, kind, &text)),
+            Self::Json { status, kind, text } => {
+                let answer = PrometheusAnswer { status: "error", data: (), error_type: kind, error: text };
+                json(status, &serde_json::json!(answer))
+            }
         }
     }
 }
@@ -110,14 +115,21 @@ pub(super) fn yaml(text: String, memory: Memory) -> Result<Response, Refusal> {
 }
 
 /// The answer to a change.
-pub(super) fn accepted() -> Response {
-    json(StatusCode::ACCEPTED, &envelope("success", Value::Null, "", ""))
+pub(super) fn accepted(route: &JsonRoute<PrometheusAnswer<()>>) -> Response {
+    success(route, &PrometheusAnswer::success(()))
 }
 
-/// `{"status": "success", "data": {key: list}}`
-pub(super) fn success(key: &str, list: Vec<Value>, memory: Memory) -> Result<Response, Refusal> {
-    let data = Value::from_iter([(key, list)]);
-    paid(envelope("success", data, "", "").to_string(), "application/json", memory)
+pub(super) fn listing<T: Serialize>(
+    _: &JsonRoute<PrometheusAnswer<T>>,
+    data: T,
+    memory: Memory,
+) -> Result<Response, Refusal> {
+    let text = serde_json::to_string(&PrometheusAnswer::success(data));
+    paid(
+        text.map_err(|error| Refusal::Text(StatusCode::INTERNAL_SERVER_ERROR, error.to_string()))?,
+        "application/json",
+        memory,
+    )
 }
 
 fn paid(text: String, content_type: &'static str, mut memory: Memory) -> Result<Response, Refusal> {
@@ -128,11 +140,4 @@ fn paid(text: String, content_type: &'static str, mut memory: Memory) -> Result<
     let mut response = Response::new(Body::from(Bytes::from_owner(PaidText { text, _memory: memory })));
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
     Ok(response)
-}
-
-fn envelope(status: &str, data: Value, kind: &str, error: &str) -> Value {
-    let mut envelope = value!({"status": status, "data": null, "errorType": kind, "error": error});
-    // The macro would copy it.
-    envelope["data"] = data;
-    envelope
 }

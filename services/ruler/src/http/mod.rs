@@ -9,26 +9,26 @@ use std::sync::Arc;
 
 use axum::Router;
 use axum::extract::DefaultBodyLimit;
-use axum::routing::get;
+use larch_routes::rules::{
+    ALERTS, DELETE_GROUP, DELETE_NAMESPACE, LIST_NAMESPACE, LIST_RULES, RULE_STATES, SET_GROUP, SHOW_GROUP,
+};
+use larch_runtime::Handlers;
 
 use crate::ruler::Ruler;
 use crate::store::MAX_GROUP_BYTES;
 
 pub(crate) use states::shown_groups;
 
-/// Grafana uses the older paths below `/api/prom`.
 pub(crate) fn routes(ruler: Arc<Ruler>) -> Router {
-    let namespace = || get(rules::list_namespace).post(rules::set_group).delete(rules::delete_namespace);
-    let group = || get(rules::show_group).delete(rules::delete_group);
-    Router::new()
-        .route("/loki/api/v1/rules", get(rules::list))
-        .route("/loki/api/v1/rules/{namespace}", namespace())
-        .route("/loki/api/v1/rules/{namespace}/{group}", group())
-        .route("/api/prom/rules", get(rules::list))
-        .route("/api/prom/rules/{namespace}", namespace())
-        .route("/api/prom/rules/{namespace}/{group}", group())
-        .route("/prometheus/api/v1/rules", get(states::rules))
-        .route("/prometheus/api/v1/alerts", get(states::alerts))
+    Handlers::new(ruler)
+        .add(&LIST_RULES, rules::list)
+        .add(&LIST_NAMESPACE, rules::list_namespace)
+        .add(&SET_GROUP, rules::set_group)
+        .add(&DELETE_NAMESPACE, rules::delete_namespace)
+        .add(&SHOW_GROUP, rules::show_group)
+        .add(&DELETE_GROUP, rules::delete_group)
+        .add(&RULE_STATES, states::rules)
+        .add(&ALERTS, states::alerts)
+        .into_router()
         .layer(DefaultBodyLimit::max(MAX_GROUP_BYTES as usize))
-        .with_state(ruler)
 }

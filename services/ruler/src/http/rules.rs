@@ -10,6 +10,7 @@ use http::StatusCode;
 use http::request::Parts;
 use larch_api::{Authority, Form, TenantAccess};
 use larch_logql::Memory;
+use larch_routes::rules::{DELETE_GROUP, DELETE_NAMESPACE, SET_GROUP};
 use larch_rules::{
     GroupProgram, Rule, RuleBudget, RuleGroup, RuleNamespaces, read_group, write_group, write_namespaces,
 };
@@ -94,7 +95,7 @@ pub(super) async fn set_group(
     drop(turn);
     info!(tenant = tenant.as_str(), namespace, group = group.name, "stored a rule group");
     announce(&ruler, &tenant).await;
-    Ok(accepted())
+    Ok(accepted(&SET_GROUP))
 }
 
 pub(super) async fn delete_group(
@@ -109,7 +110,7 @@ pub(super) async fn delete_group(
     }
     info!(tenant = tenant.as_str(), namespace, group, "deleted a rule group");
     ruler.touch(&tenant);
-    Ok(accepted())
+    Ok(accepted(&DELETE_GROUP))
 }
 
 pub(super) async fn delete_namespace(
@@ -130,7 +131,7 @@ pub(super) async fn delete_namespace(
     }
     info!(tenant = tenant.as_str(), namespace, "deleted a rule namespace");
     ruler.touch(&tenant);
-    Ok(accepted())
+    Ok(accepted(&DELETE_NAMESPACE))
 }
 
 async fn listed(

@@ -11,12 +11,17 @@ use http::StatusCode;
 use http::request::Parts;
 use larch_api::{Authority, Form, TenantAccess};
 use larch_membership::ServiceKind;
+use larch_routes::rules::{
+    ALERTS, AlertList, GroupList, PrometheusAnswer, RULE_STATES, ShownAlert, ShownGroup, ShownRule,
+    ShownState,
+};
+use larch_routes::{JsonRoute, Seconds};
 use larch_rpc::CallError;
 use larch_rules::{ActiveAlert, AlertState, RuleKind, RuleProgram};
 use larch_types::{Labels, Span, TenantId, Timestamp};
-use serde_json::{Map, Value, json};
+use serde::Serialize;
 
-use super::answers::{Refusal, status, success, turn};
+use super::answers::{Refusal, listing, status, turn};
 use crate::group::{RuleStatus, RunningGroup};
 use crate::ruler::Ruler;
 
@@ -25,9 +30,6 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A client that stores a group waits for the announcement.
 const ANNOUNCE_TIMEOUT: Duration = Duration::from_secs(1);
-
-/// Only groups with source tenants have this key, which Mimir has too.
-const SOURCE_TENANTS: &str = "sourceTenants";
 
 const NEVER: &str = "0001-01-01T00:00:00Z";
 
@@ -47,39 +49,27 @@ pub(super) async fn rules(
         other => return Err(invalid(format!("not supported value {other:?}"))),
     };
     let [files, groups, names] = ["file", "rule_group", "rule_name"].map(|name| wanted(&form, name));
-    let is_wanted = |list: &BTreeSet<String>, value: &Value| {
-        list.is_empty() || value.as_str().is_some_and(|value| list.contains(value))
-    };
-    listed(&ruler, &access, "groups", move |mut found| {
-        found.retain(|group| is_wanted(&files, &group["file"]) && is_wanted(&groups, &group["name"]));
+    let is_wanted = |list: &BTreeSet<String>, value: &str| list.is_empty() || list.contains(value);
+    listed(&ruler, &access, &RULE_STATES, move |mut found| {
+        found.retain(|group| is_wanted(&files, &group.file) && is_wanted(&groups, &group.name));
         for group in &mut found {
-            if let Some(rules) = group["rules"].as_array_mut() {
-                rules.retain(|rule| {
-                    is_wanted(&names, &rule["name"])
-                        && kind.is_none_or(|kind| rule["type"].as_str() == Some(kind))
-                });
-            }
+            group
+                .rules
+                .retain(|rule| is_wanted(&names, &rule.name) && kind.is_none_or(|kind| rule.kind == kind));
         }
         if kind.is_some() || !names.is_empty() {
-            found.retain(|group| group["rules"].as_array().is_some_and(|rules| !rules.is_empty()));
+            found.retain(|group| !group.rules.is_empty());
         }
-        found
+        GroupList { groups: found }
     })
     .await
 }
 
 pub(super) async fn alerts(State(ruler): State<Arc<Ruler>>, head: Parts) -> Result<Response, Refusal> {
     let access = access(&ruler, &head)?;
-    listed(&ruler, &access, "alerts", |groups| {
-        let mut alerts = Vec::new();
-        for mut group in groups {
-            for rule in group["rules"].as_array_mut().into_iter().flatten() {
-                if let Some(of_rule) = rule.get_mut("alerts").and_then(Value::as_array_mut) {
-                    alerts.append(of_rule);
-                }
-            }
-        }
-        alerts
+    listed(&ruler, &access, &ALERTS, |groups| {
+        let rules = groups.into_iter().flat_map(|group| group.rules);
+        AlertList { alerts: rules.filter_map(|rule| rule.alerts).flatten().collect() }
     })
     .await
 }
@@ -99,11 +89,11 @@ fn access(ruler: &Ruler, head: &Parts) -> Result<TenantAccess, Refusal> {
 
 /// Answers with what `select` makes of the groups of all rulers, which are sorted by file and name. Fails if a ruler does
 /// not answer, because its alerts would look resolved.
-async fn listed(
+async fn listed<T: Serialize + 'static>(
     ruler: &Ruler,
     TenantAccess { tenant, authority, .. }: &TenantAccess,
-    key: &'static str,
-    select: impl FnOnce(Vec<Value>) -> Vec<Value> + Send + 'static,
+    route: &'static JsonRoute<PrometheusAnswer<T>>,
+    select: impl FnOnce(Vec<ShownGroup>) -> T + Send + 'static,
 ) -> Result<Response, Refusal> {
     let _turn = turn(&ruler.requests.listings, tenant).await?;
     let own = ruler.groups_of(tenant);
@@ -126,18 +116,16 @@ async fn listed(
     let answer = ruler.requests.workers.run(tenant, move |_| {
         groups.extend(shown_groups(&own));
         groups.retain(|group| may_see(&*authority, group));
-        let name = |group: &Value, key: &str| group[key].as_str().unwrap_or_default().to_owned();
-        groups.sort_by_cached_key(|group| (name(group, "file"), name(group, "name")));
-        success(key, select(groups), memory)
+        groups.sort_by(|one, other| (&one.file, &one.name).cmp(&(&other.file, &other.name)));
+        listing(route, select(groups), memory)
     });
     answer.await?
 }
 
 /// Alerts show results of a group's source tenants, so the caller needs all streams of these.
-fn may_see(authority: &dyn Authority, group: &Value) -> bool {
-    let mut sources = group[SOURCE_TENANTS].as_array().into_iter().flatten();
-    sources.all(|name| {
-        let source = name.as_str().and_then(|name| name.parse::<TenantId>().ok());
+fn may_see(authority: &dyn Authority, group: &ShownGroup) -> bool {
+    group.source_tenants.iter().all(|name| {
+        let source = name.parse::<TenantId>().ok();
         source.is_some_and(|source| authority.require_whole(&source).is_ok())
     })
 }
@@ -153,86 +141,76 @@ pub(super) async fn announce(ruler: &Ruler, tenant: &TenantId) {
     }
 }
 
-pub(crate) fn shown_groups(groups: &[Arc<RunningGroup>]) -> Vec<Value> {
+pub(crate) fn shown_groups(groups: &[Arc<RunningGroup>]) -> Vec<ShownGroup> {
     groups.iter().map(|group| shown_group(group)).collect()
 }
 
-fn shown_group(group: &RunningGroup) -> Value {
+fn shown_group(group: &RunningGroup) -> ShownGroup {
     let status = group.status.lock().clone();
-    let rules: Vec<Value> = group
-        .program
-        .rules
-        .iter()
-        .zip(&status.rules)
-        .map(|(rule, status)| shown_rule(rule, status))
-        .collect();
-    let mut shown = json!({
-        "name": group.id.name,
-        "file": group.id.namespace,
-        "rules": rules,
-        "interval": seconds(group.schedule.interval()),
-        "limit": group.group().limit,
-        "lastEvaluation": time(status.evaluated_at),
-        "evaluationTime": status.took.as_secs_f64(),
-    });
-    let sources = &group.group().source_tenants;
-    if !sources.is_empty() {
-        shown[SOURCE_TENANTS] = sources.iter().map(TenantId::as_str).collect();
+    let rules = group.program.rules.iter().zip(&status.rules);
+    ShownGroup {
+        name: group.id.name.clone(),
+        file: group.id.namespace.clone(),
+        rules: rules.map(|(rule, status)| shown_rule(rule, status)).collect(),
+        interval: seconds(group.schedule.interval()),
+        limit: group.group().limit,
+        last_evaluation: time(status.evaluated_at),
+        evaluation_time: status.took.as_secs_f64(),
+        source_tenants: group.group().source_tenants.iter().map(ToString::to_string).collect(),
     }
-    shown
 }
 
-fn shown_rule(rule: &RuleProgram, status: &RuleStatus) -> Value {
-    let query = rule.metric.as_ref().map_or_else(|| rule.query.clone(), ToString::to_string);
-    let mut shown = Map::new();
-    if let RuleKind::Alerting(timing) = rule.kind {
-        let active = status.alerts.iter().filter(|(_, alert)| alert.state != AlertState::Inactive);
-        let alerts: Vec<Value> = active.map(|(labels, alert)| shown_alert(labels, alert)).collect();
-        shown.insert("state".to_owned(), status.alerts.state().to_string().into());
-        shown.insert("name".to_owned(), rule.name.as_str().into());
-        shown.insert("query".to_owned(), query.into());
-        shown.insert("duration".to_owned(), seconds(timing.hold));
-        shown.insert("keepFiringFor".to_owned(), seconds(timing.keep_firing_for));
-        shown.insert("labels".to_owned(), json!(rule.labels));
-        shown.insert("annotations".to_owned(), json!(rule.annotations));
-        shown.insert("alerts".to_owned(), alerts.into());
-    } else {
-        shown.insert("name".to_owned(), rule.name.as_str().into());
-        shown.insert("query".to_owned(), query.into());
-        if !rule.labels.is_empty() {
-            shown.insert("labels".to_owned(), json!(rule.labels));
-        }
+fn shown_rule(rule: &RuleProgram, status: &RuleStatus) -> ShownRule {
+    let recording = ShownRule {
+        state: None,
+        name: rule.name.clone(),
+        query: rule.metric.as_ref().map_or_else(|| rule.query.clone(), ToString::to_string),
+        duration: None,
+        keep_firing_for: None,
+        labels: (!rule.labels.is_empty()).then(|| rule.labels.clone()),
+        annotations: None,
+        alerts: None,
+        language: rule.is_sql.then(|| "sql".to_owned()),
+        health: status.health.name().to_owned(),
+        last_error: status.last_error.clone(),
+        kind: "recording".to_owned(),
+        last_evaluation: time(status.evaluated_at),
+        evaluation_time: status.took.as_secs_f64(),
+    };
+    let RuleKind::Alerting(timing) = rule.kind else { return recording };
+    let active = status.alerts.iter().filter(|(_, alert)| alert.state != AlertState::Inactive);
+    ShownRule {
+        state: Some(shown_state(status.alerts.state())),
+        duration: Some(seconds(timing.hold)),
+        keep_firing_for: Some(seconds(timing.keep_firing_for)),
+        labels: Some(rule.labels.clone()),
+        annotations: Some(rule.annotations.clone()),
+        alerts: Some(active.map(|(labels, alert)| shown_alert(labels, alert)).collect()),
+        kind: "alerting".to_owned(),
+        ..recording
     }
-    if rule.is_sql {
-        shown.insert("language".to_owned(), "sql".into());
-    }
-    let kind = if rule.kind == RuleKind::Recording { "recording" } else { "alerting" };
-    shown.insert("health".to_owned(), status.health.name().into());
-    shown.insert("lastError".to_owned(), status.last_error.as_str().into());
-    shown.insert("type".to_owned(), kind.into());
-    shown.insert("lastEvaluation".to_owned(), time(status.evaluated_at).into());
-    shown.insert("evaluationTime".to_owned(), status.took.as_secs_f64().into());
-    shown.into()
 }
 
-fn shown_alert(labels: &Labels, alert: &ActiveAlert) -> Value {
-    let labels: Map<String, Value> =
-        labels.iter().map(|label| (label.name.to_string(), (*label.value).into())).collect();
-    json!({
-        "labels": labels,
-        "annotations": alert.annotations,
-        "state": alert.state.to_string(),
-        "activeAt": alert.active_at.to_string(),
-        "value": exponent_text(alert.value),
-    })
+fn shown_alert(labels: &Labels, alert: &ActiveAlert) -> ShownAlert {
+    ShownAlert {
+        labels: labels.iter().map(|label| (label.name.to_string(), label.value.to_string())).collect(),
+        annotations: alert.annotations.clone(),
+        state: shown_state(alert.state),
+        active_at: alert.active_at.to_string(),
+        value: exponent_text(alert.value),
+    }
 }
 
-/// Whole seconds without a fraction, as Go writes them.
-fn seconds(span: Span) -> Value {
-    if span.nanos() % 1_000_000_000 == 0 {
-        return (span.nanos() / 1_000_000_000).into();
+fn shown_state(state: AlertState) -> ShownState {
+    match state {
+        AlertState::Inactive => ShownState::Inactive,
+        AlertState::Pending => ShownState::Pending,
+        AlertState::Firing => ShownState::Firing,
     }
-    span.as_secs_f64().into()
+}
+
+fn seconds(span: Span) -> Seconds {
+    Seconds(span.as_secs_f64())
 }
 
 fn time(time: Option<Timestamp>) -> String {

@@ -21,7 +21,7 @@ const MIN_RARE_NEEDLE: usize = 7;
 
 impl Execution<'_> {
     /// Finds the size of a query, and checks it against the limit.
-    pub(super) async fn estimate_extent(
+    pub(in crate::http) async fn estimate_extent(
         &self,
         tenants: &[PieceTenant],
         expr: &Expr,
@@ -84,7 +84,12 @@ impl Execution<'_> {
     }
 
     /// Checks the size of each piece against the limit for one querier.
-    pub(super) fn check_pieces(&self, extent: &Extent, pieces: usize, shards: u32) -> Result<(), LimitError> {
+    pub(in crate::http) fn check_pieces(
+        &self,
+        extent: &Extent,
+        pieces: usize,
+        shards: u32,
+    ) -> Result<(), LimitError> {
         let limit = self.limits.piece_bytes;
         let bytes = extent.bytes.div_ceil(pieces.max(1) as u64 * u64::from(shards.max(1)));
         if limit == 0 || bytes <= limit {

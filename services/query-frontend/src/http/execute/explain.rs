@@ -1,27 +1,15 @@
 //! Explains how each piece was run, for users who want to know why a query is slow.
 
 use larch_api::ExplainedPiece;
-use larch_proto::{AnswerPath, Piece, Question};
+use larch_proto::{AnswerPath, Piece};
 
 use crate::run::PieceResult;
 
 /// Describes a piece before it runs.
 pub(super) fn describe_piece(piece: &Piece) -> ExplainedPiece {
-    let (question, query) = match &piece.question {
-        Question::Logs { query, .. } => ("logs", query.clone()),
-        Question::Page(question) => ("page", question.query.clone()),
-        Question::Metric { query, .. } => ("metric", query.clone()),
-        Question::Fields { query, .. } => ("fields", query.clone()),
-        Question::Table(question) => ("table", question.filter.clone()),
-        Question::Labels { .. } => ("labels", String::new()),
-        Question::Volume { .. } => ("volume", String::new()),
-        Question::Stats { .. } => ("stats", String::new()),
-        Question::Patterns { .. } => ("patterns", String::new()),
-        Question::Estimate { .. } => ("estimate", String::new()),
-    };
     ExplainedPiece {
-        question,
-        query,
+        question: piece.question.kind(),
+        query: piece.question.text().to_owned(),
         start: piece.start,
         end: piece.end,
         shard: piece.shard.map(|shard| (shard.index(), shard.count())),
