@@ -32,6 +32,9 @@ const RULES: &str = r#"{"name": "shop", "rules": [
 const CHECKS: &str =
     "not_a_server_error,status_code_conformance,content_type_conformance,response_schema_conformance";
 
+/// A server without the engine of SQL answers statements with 501.
+const CONFIGURATION: &str = r#"checks.not_a_server_error.expected-statuses = ["2xx", "3xx", "4xx", "501"]"#;
+
 /// Returns false if a response is a server error, or is not declared.
 pub(crate) fn run(root: &Path) -> Result<bool, Failure> {
     let Some(schemathesis) = find("schemathesis") else {
@@ -55,6 +58,7 @@ fn check(schemathesis: &Path, folder: &Path, larch: SocketAddr) -> Result<bool, 
     let push = json!({"streams": [{"stream": {"service_name": "shop"}, "values": values}]});
     call(larch, "POST", "/loki/api/v1/push", &push.to_string())?;
     call(larch, "POST", "/loki/api/v1/rules/shop", RULES)?;
+    write(&folder.join("schemathesis.toml"), CONFIGURATION)?;
     let status = Command::new(schemathesis)
         .args([
             "run",

@@ -207,12 +207,12 @@ function NoisyPatterns() {
     (caller) => mine(caller, ALL_SERVICES, { start: now() - HOUR, end: now() }),
     [],
   );
-  if (data?.trends.length === 0) return null;
+  if (data?.length === 0) return null;
   return (
     <Section title="Noisiest patterns of the last hour">
       <Problem error={error} retry={reload} />
       <Table name="Patterns" titles={["Pattern", "Lines#"]}>
-        {data?.trends.slice(0, TOP).map(({ pattern, total }) => (
+        {data?.slice(0, TOP).map(({ pattern, total }) => (
           <tr key={pattern}>
             <td>
               <PatternLink pattern={pattern} selector={ALL_SERVICES} range={{ from: "now-1h", to: "now" }} />
