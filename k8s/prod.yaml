@@ -2166,6 +2166,15 @@ spec:
         or sum by (cluster, namespace, pod, instance, reason) (larch_agent_lost_bytes_total unless larch_agent_lost_bytes_total offset 15m) > 0
       labels:
         severity: critical
+    - alert: LarchAgentMissesFiles
+      annotations:
+        runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/agent.md#larchagentmissesfiles
+        summary: 'An agent may have missed lines of a file: {{ $labels.reason }}'
+      expr: |
+        sum by (cluster, namespace, pod, instance, reason) (increase(larch_agent_missing_files_total{reason!~"ended|emptied"}[15m])) > 0
+        or sum by (cluster, namespace, pod, instance, reason) (larch_agent_missing_files_total{reason!~"ended|emptied"} unless larch_agent_missing_files_total offset 15m) > 0
+      labels:
+        severity: warning
     - alert: LarchAgentDropsLines
       annotations:
         runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/agent.md#larchagentdropslines

@@ -335,6 +335,9 @@ tests:
       - { series: 'promtail_dropped_entries_total{pod="b",reason="line_too_long"}', values: 0+1x30 }
       - { series: 'larch_agent_lost_bytes_total{pod="a",reason="truncated"}', values: _x10 500x30 }
       - { series: 'larch_agent_lost_bytes_total{pod="b",reason="truncated"}', values: 0x40 }
+      - { series: 'larch_agent_missing_files_total{pod="a",reason="vanished"}', values: _x10 1x30 }
+      - { series: 'larch_agent_missing_files_total{pod="b",reason="vanished"}', values: 0x40 }
+      - { series: 'larch_agent_missing_files_total{pod="b",reason="ended"}', values: 0+1x40 }
     alert_rule_test:
       - eval_time: 20m
         alertname: LarchAgentLags
@@ -365,3 +368,11 @@ tests:
               summary: 'An agent has lost logs: truncated'
               runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/agent.md#larchagentlostbytes
       - { eval_time: 35m, alertname: LarchAgentLostBytes }
+      - eval_time: 12m
+        alertname: LarchAgentMissesFiles
+        exp_alerts:
+          - exp_labels: { pod: a, reason: vanished, severity: warning }
+            exp_annotations:
+              summary: 'An agent may have missed lines of a file: vanished'
+              runbook_url: https://github.com/larch-db/larch/blob/main/docs/runbooks/agent.md#larchagentmissesfiles
+      - { eval_time: 35m, alertname: LarchAgentMissesFiles }
