@@ -4,7 +4,7 @@ use larch_telemetry::{Counter, DURATION_BUCKETS, Family, Gauge, Histogram, Regis
 
 /// Why bytes were never sent. Each has a series from the start, so that `increase()` sees the first loss.
 const LOSS_REASONS: [&str; 5] = ["vanished", "truncated", "pinned", "no_labels", "removed_job"];
-const MISSING_REASONS: [&str; 4] = ["vanished", "truncated", "unreadable", "deleted"];
+const MISSING_REASONS: [&str; 6] = ["vanished", "truncated", "unreadable", "deleted", "emptied", "ended"];
 
 #[derive(Clone)]
 pub(crate) struct Metrics {
@@ -19,6 +19,8 @@ pub(crate) struct Metrics {
     pub(crate) file_errors: Family<Counter, 1>,
     pub(crate) lost_bytes: Family<Counter, 1>,
     pub(crate) missing_files: Family<Counter, 1>,
+    /// Files and directories that a drain has left unread. It is not exported.
+    pub(crate) unread_files: Counter,
     pub(crate) pinned_bytes: Gauge,
     pub(crate) saved_bytes: Gauge,
     pub(crate) ledger_errors: Counter,
@@ -80,6 +82,7 @@ impl Metrics {
             file_errors: by_reason("larch_agent_file_errors_total", "Problems with files."),
             lost_bytes,
             missing_files,
+            unread_files: Counter::default(),
             saved_bytes: gauge(
                 "larch_agent_saved_bytes",
                 "Unsent bytes of files that are copied to the state directory.",
@@ -96,7 +99,8 @@ impl Metrics {
     /// Whether lines are known to be dropped, lost or left out.
     pub(crate) fn has_undelivered(&self) -> bool {
         self.clients.undelivered.get() > 0
-            || self.file_errors.with(["may_be_copy"]).get() > 0
+            || self.unread_files.get() > 0
+            || self.missing_files.with(["unreadable"]).get() > 0
             || LOSS_REASONS.into_iter().any(|reason| self.lost_bytes.with([reason]).get() > 0)
     }
 }

@@ -85,6 +85,7 @@ pub(crate) struct Collector {
     next_id: u64,
     /// See [`Origin::since`].
     since: Timestamp,
+    start: Timestamp,
     is_dry_run: bool,
     /// Ended tracks, and answers, that wait for the end of a commit.
     removed: Vec<u64>,
@@ -93,6 +94,8 @@ pub(crate) struct Collector {
     needs_scan: bool,
     /// Whether a drain has read everything.
     is_drained: bool,
+    /// Whether a stop or a drain has reached its last commits.
+    is_ending: bool,
     last: LastTimes,
 }
 
@@ -124,22 +127,15 @@ impl Collector {
             job.tails_from_end &= book.since.is_none();
             let job = Arc::new(job);
             for (client, outlet) in outlets.iter().enumerate() {
-                let job = Arc::clone(&job);
-                let client_key = outlet.key.clone();
-                let claims = Claims::default();
-                let disk = Arc::clone(&disk);
-                let board = board.clone();
-                let metrics = metrics.clone();
-                let inspector = inspector.clone();
                 lanes.push(Arc::new(Lane {
-                    job,
+                    job: Arc::clone(&job),
                     client,
-                    client_key,
-                    claims,
-                    disk,
-                    board,
-                    metrics,
-                    inspector,
+                    client_key: outlet.key.clone(),
+                    claims: Claims::default(),
+                    disk: Arc::clone(&disk),
+                    board: board.clone(),
+                    metrics: metrics.clone(),
+                    inspector: inspector.clone(),
                 }));
             }
         }
@@ -157,12 +153,14 @@ impl Collector {
             imports: std::mem::take(&mut book.imports),
             next_id: book.pages.last_key_value().map_or(0, |(id, _)| id + 1),
             since: book.since.map_or(moment.time, Timestamp::from_nanos),
+            start: moment.time,
             is_dry_run: inspector.is_some(),
             removed: Vec::new(),
             committing: Default::default(),
             has_committed: false,
             needs_scan: false,
             is_drained: false,
+            is_ending: false,
             last: LastTimes {
                 start: now,
                 scan: None,
@@ -205,7 +203,7 @@ impl Collector {
         let is_decided = self.files.undecided.is_empty() || now.since(self.last.start) >= MAX_UNDECIDED;
         if phase == Phase::Draining && !has_read && !self.needs_scan && is_decided && is_caught_up() {
             self.is_drained = true;
-            self.files.give_up_undecided();
+            self.files.give_up();
             if self.files.matches_nothing() {
                 warn!("no file matches, so nothing is read: check the paths");
             }
@@ -215,6 +213,10 @@ impl Collector {
         }
         if phase == Phase::Stopping || self.is_drained {
             self.outlets.iter().for_each(|outlet| outlet.outbox.flush());
+            // The next start needs to know until when the files were seen.
+            if !std::mem::replace(&mut self.is_ending, true) {
+                self.files.tracks.iter_mut().for_each(|track| track.tail.has_new_place = true);
+            }
         }
         if is_due(&mut self.last.maintenance, MAINTENANCE, now) {
             self.maintain(moment);
@@ -338,7 +340,12 @@ impl Collector {
             if moment.now.since(self.last.start) > LOOK_BACK.to_std() {
                 self.since = moment.time.minus(LOOK_BACK);
             }
-            let mut origin = Origin { next_id: &mut self.next_id, imports: &self.imports, since: self.since };
+            let mut origin = Origin {
+                next_id: &mut self.next_id,
+                imports: &self.imports,
+                since: self.since,
+                start: self.start,
+            };
             self.files.scan(&self.lanes, &mut origin, moment, &mut self.outlets);
         }
         if is_due(&mut self.last.poll, self.intervals.min_poll, moment.now) {

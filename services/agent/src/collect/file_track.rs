@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use larch_types::Monotonic;
-use tracing::warn;
+use tracing::{info, warn};
 
 use super::flow::Flow;
 use super::lane::{Lane, Moment};
@@ -115,6 +115,14 @@ impl FileTrack {
         self.problem.is_some() || (self.flow.next_to_replay().is_none() && (is_read || !self.is_reading()))
     }
 
+    /// Takes note of the files that a drain leaves unread.
+    pub(super) fn give_up(&mut self) {
+        self.tail.give_up_siblings(&self.lane.claims);
+        if self.problem.is_some() && self.is_reading() {
+            self.lane.metrics.unread_files.inc();
+        }
+    }
+
     /// See [`Tail::find_known`].
     pub(super) fn find_known(&mut self, moment: Moment) {
         if self.needs_files()
@@ -170,6 +178,9 @@ impl FileTrack {
         outlet: &mut Outlet,
         buffer: &mut Vec<u8>,
     ) -> Option<u64> {
+        if let Some(bytes) = self.tail.survey() {
+            return Some(bytes);
+        }
         let result = match self.flow.next_to_replay() {
             Some(step) if self.flow.has_room(outlet) => {
                 self.replay(step.block().cloned(), moment, outlet, buffer)
@@ -268,6 +279,9 @@ impl FileTrack {
         if tail.unread_bytes() == 0 || !flow.accepts_step(outlet, moment.time) {
             return Ok(None);
         }
+        if let Some(bytes) = tail.approach(None)? {
+            return Ok(Some(bytes));
+        }
         let mut read = None;
         tail.read_next(&lane.surroundings(moment), ends_lines, buffer, |block, bytes, is_cut| {
             let (text, has_errors) = lane.job.format.decode(bytes, block.offset == 0);
@@ -296,6 +310,9 @@ impl FileTrack {
         buffer: &mut Vec<u8>,
     ) -> io::Result<Option<u64>> {
         let Some(block) = block else { return Ok(Some(self.flow.apply_next(&[], outlet))) };
+        if let Some(bytes) = self.tail.approach(Some(&block))? {
+            return Ok(Some(bytes));
+        }
         let Some(bytes) = self.tail.read_again(&self.lane.surroundings(moment), &block, buffer)? else {
             return Ok(None);
         };
@@ -357,11 +374,11 @@ impl FileTrack {
         for file in self.tail.missing.drain(..).filter(|_| self.lane.is_first() && self.labels.is_some()) {
             self.lane.metrics.missing_files.with([file.reason]).inc();
             let path = file.path.display();
-            let text = match file.reason {
-                MissingFile::DELETED => "late lines of a rotated file can no longer be read",
-                _ => "lines of a file may not have been sent",
-            };
-            warn!(%path, reason = file.reason, problem = file.problem, "{text}");
+            if file.reason == MissingFile::ENDED {
+                info!(%path, reason = file.reason, problem = file.problem, "a file is gone");
+            } else {
+                warn!(%path, reason = file.reason, problem = file.problem, "lines of a file may not have been sent");
+            }
         }
         let is_shown = self.mode != Mode::Dormant && (self.problem.is_some() || !self.tail.is_empty());
         if !is_shown || !self.lane.is_first() {

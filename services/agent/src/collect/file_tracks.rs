@@ -13,9 +13,10 @@ use tracing::warn;
 use super::file_track::FileTrack;
 use super::lane::{Lane, Moment};
 use super::neighbours::Neighbours;
+use super::omissions::Omissions;
 use super::outlet::Outlet;
 use super::targets::{Access, Targets};
-use crate::files::{Admission, Disk, Listings, SavePass, SavedFiles, Tail};
+use crate::files::{Admission, Disk, Listings, SavePass, SavedFiles, Stat, Tail};
 use crate::intake::FileTargets;
 use crate::ledger::{Imports, Page};
 use crate::metrics::Metrics;
@@ -49,6 +50,23 @@ pub(super) struct FileTracks {
     unreadable: BTreeSet<PathBuf>,
     /// Files that the last scan has left to no track, because they may be fresh copies.
     pub(super) undecided: BTreeSet<PathBuf>,
+    omissions: Omissions,
+}
+
+/// The files that `tail_from_end` skips in one scan: those from before the start, when their targets are new.
+#[derive(Clone, Copy)]
+struct Backlog {
+    start: Timestamp,
+    is_first_scan: bool,
+}
+
+impl Backlog {
+    fn contains(self, stat: Stat) -> bool {
+        match stat.created {
+            0 => self.is_first_scan || stat.modified <= self.start.nanos(),
+            created => created <= self.start.nanos(),
+        }
+    }
 }
 
 /// Everything that a new track needs.
@@ -57,6 +75,8 @@ pub(super) struct Origin<'a> {
     pub(super) imports: &'a Imports,
     /// Files that were rotated earlier are not read.
     pub(super) since: Timestamp,
+    /// When the agent has started.
+    pub(super) start: Timestamp,
 }
 
 impl FileTracks {
@@ -80,6 +100,7 @@ impl FileTracks {
             exported: BTreeSet::new(),
             unreadable: BTreeSet::new(),
             undecided: BTreeSet::new(),
+            omissions: Omissions::default(),
         }
     }
 
@@ -118,7 +139,9 @@ impl FileTracks {
         let mut listings = Listings::new(&*disk);
         self.undecided.clear();
         for (job, targets) in &mut self.targets {
-            let is_first_scan = !targets.is_searched;
+            let backlog = targets
+                .has_news
+                .then_some(Backlog { start: origin.start, is_first_scan: !targets.is_searched });
             let found = targets.find(&mut listings, moment.now);
             for lane in lanes.iter().filter(|lane| lane.job.name == *job) {
                 // Known files come first, so that a renamed one keeps its track.
@@ -128,9 +151,9 @@ impl FileTracks {
                     track.find_known(moment);
                 }
                 let outlet = &mut outlets[lane.client];
-                let undecided =
-                    assign_files(&mut self.tracks, lane, &found, origin, is_first_scan, moment, outlet);
+                let undecided = assign_files(&mut self.tracks, lane, &found, origin, backlog, moment, outlet);
                 self.undecided.extend(undecided);
+                self.omissions.check_rotated_directories(lane, &self.tracks);
             }
         }
         for (directory, error) in listings.errors.iter().filter(|(path, _)| !self.unreadable.contains(path)) {
@@ -144,7 +167,9 @@ impl FileTracks {
     }
 
     /// Reports the files that a drain leaves unread.
-    pub(super) fn give_up_undecided(&mut self) {
+    pub(super) fn give_up(&mut self) {
+        self.tracks.iter_mut().for_each(FileTrack::give_up);
+        self.metrics.unread_files.add((self.undecided.len() + self.unreadable.len()) as u64);
         for path in std::mem::take(&mut self.undecided) {
             self.metrics.file_errors.with(["may_be_copy"]).inc();
             warn!(path = %path.display(), "a file is not sent, because it may be a fresh copy of its neighbour: run again");
@@ -190,6 +215,7 @@ impl FileTracks {
 
     /// Closes files, ends tracks, and updates the metrics. Returns the ids of the ended tracks.
     pub(super) fn maintain(&mut self, moment: Moment, outlets: &mut [Outlet]) -> Vec<u64> {
+        self.report_deleted_writes(moment);
         self.limit_pinned();
         self.save_deleted();
         if std::mem::take(&mut self.is_decoder_wanted) {
@@ -224,6 +250,19 @@ impl FileTracks {
         self.tracks.sort_by_key(|track| track.tail.unread_bytes());
         for track in self.tracks.iter_mut().filter(|track| outlets[track.lane.client].unacked_bytes() > 0) {
             track.save(&mut pass);
+        }
+    }
+
+    fn report_deleted_writes(&mut self, moment: Moment) {
+        let is_matched = |path: &Path| {
+            self.targets.values().any(|targets| matches!(targets.access(path), Access::Read(_)))
+        };
+        for path in self.omissions.deleted_writes(&*self.disk, &self.tracks, is_matched, moment) {
+            self.metrics.missing_files.with(["deleted"]).inc();
+            warn!(
+                path = %path.display(),
+                "a program writes to a deleted file, so these lines are lost: make it reopen its log after a rotation"
+            );
         }
     }
 
@@ -298,7 +337,7 @@ fn assign_files(
     lane: &Arc<Lane>,
     found: &BTreeMap<PathBuf, Access>,
     origin: &mut Origin<'_>,
-    is_first_scan: bool,
+    backlog: Option<Backlog>,
     moment: Moment,
     outlet: &mut Outlet,
 ) -> Vec<PathBuf> {
@@ -316,8 +355,11 @@ fn assign_files(
         tracks[index].tail.admission = Admission::Only(identity);
         tracks[index].poll(moment, Duration::ZERO, outlet);
     }
-    let starts_at_end = lane.job.tails_from_end && is_first_scan;
+    let backlog = backlog.filter(|_| lane.job.tails_from_end);
     for (path, access) in sorting.new {
+        let starts_at_end = backlog.is_some_and(|backlog| {
+            lane.disk.stat(path).ok().flatten().is_some_and(|stat| backlog.contains(stat))
+        });
         let mut track = new_track(lane, path, origin, starts_at_end, moment);
         track.set_access(access);
         track.tail.set_matched(sorting.rotated.remove(path).unwrap_or_default());

@@ -21,7 +21,7 @@ pub(crate) struct JobSetup {
     pub(crate) format: Format,
     /// Whether files get the label `service_name` from their path.
     pub(crate) names_services: bool,
-    /// Whether the files of its first scan are read from their end.
+    /// Whether the files from before the start are read from their end.
     pub(crate) tails_from_end: bool,
     /// Whether a new path also gets all files that were rotated from it. Those of a pod are few, and are its log.
     pub(crate) reads_all_rotated: bool,

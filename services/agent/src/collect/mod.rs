@@ -9,6 +9,7 @@ mod file_tracks;
 mod flow;
 mod lane;
 mod neighbours;
+mod omissions;
 mod outlet;
 mod positions;
 mod run;

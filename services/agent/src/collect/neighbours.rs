@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use super::file_track::FileTrack;
 use super::lane::{Lane, Moment};
 use super::targets::Access;
-use crate::files::{Identity, Stat, is_compressed_name, may_be_fresh_copy, origins};
+use crate::files::{Identity, Stat, is_compressed_name, is_foreign, may_be_fresh_copy, origins};
 
 /// The paths of one lane in one scan.
 pub(super) struct Neighbours<'a> {
@@ -94,6 +94,7 @@ impl<'a> Neighbours<'a> {
         let lane = self.lane;
         let mut sorting = Sorting::default();
         let mut identities = BTreeSet::new();
+        let is_sought = |inode| self.known.values().any(|index| tracks[*index].tail.seeks(inode));
         for (path, access) in self.found {
             let track = self.known.get(path);
             let doubt = self.doubts.get(path.as_path());
@@ -109,12 +110,15 @@ impl<'a> Neighbours<'a> {
                 }
                 _ => continue,
             };
-            let base = match doubt {
-                Some(doubt) => Some(&tracks[doubt.base].tail)
-                    .filter(|tail| tail.has_rotated(path, stat.identity, &lane.claims))
-                    .map(|tail| tail.path.clone()),
-                None => self.base_of(path).filter(|base| base.is_certain).map(|base| base.path),
-            };
+            let base =
+                match doubt {
+                    Some(doubt) => Some(&tracks[doubt.base].tail)
+                        .filter(|tail| tail.has_rotated(path, stat, &lane.surroundings(moment)))
+                        .map(|tail| tail.path.clone()),
+                    None => self.base_of(path).filter(|base| base.is_certain).map(|base| base.path).filter(
+                        |base| !is_foreign(&*lane.disk, path, stat.owner, &self.owners(base, tracks)),
+                    ),
+                };
             if let Some(base) = base {
                 sorting.rotated.entry(base).or_default().push((path.clone(), stat));
                 continue;
@@ -122,7 +126,7 @@ impl<'a> Neighbours<'a> {
             let is_cleared = doubt.is_none_or(|doubt| {
                 doubt.distinct == Some(stat.identity) && !tracks[doubt.base].is_searching()
             });
-            if lane.claims.sight(stat.identity, path, moment.now) {
+            if lane.claims.sight(stat.identity, path, moment.now) || is_sought(stat.identity.inode) {
                 continue;
             }
             if !is_cleared && stat.size > 0 {
@@ -137,6 +141,13 @@ impl<'a> Neighbours<'a> {
             }
         }
         sorting
+    }
+
+    fn owners(&self, base: &Path, tracks: &[FileTrack]) -> Vec<u32> {
+        match self.known.get(base) {
+            Some(index) => tracks[*index].tail.owners(&*self.lane.disk),
+            None => self.lane.disk.stat(base).ok().flatten().map(|stat| stat.owner).into_iter().collect(),
+        }
     }
 
     /// Prefers a certain one.

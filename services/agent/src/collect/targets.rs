@@ -29,8 +29,9 @@ pub(super) struct Targets {
     by_discovery: BTreeMap<String, Published>,
     /// With the end of their grace.
     removed: Vec<(Target, Monotonic)>,
-    /// Whether [`Self::find`] has run.
+    /// Whether [`Self::find`] has run, and whether targets were published after that.
     pub(super) is_searched: bool,
+    pub(super) has_news: bool,
 }
 
 #[derive(Default)]
@@ -60,6 +61,7 @@ impl Targets {
                 Err(error) => errors.push(error),
             }
         }
+        self.has_news = true;
         let earlier = self.by_discovery.insert(files.discovery, published).unwrap_or_default();
         let is_removed = |old: &Target| files.targets.iter().all(|target| target.pattern != old.text);
         self.removed.extend(earlier.targets.into_iter().filter(is_removed).map(|old| (old, now.plus(GRACE))));
@@ -73,6 +75,7 @@ impl Targets {
     /// The existing paths that may be opened. Of two targets with the same file, the first gives the labels.
     pub(super) fn find(&mut self, listings: &mut Listings<'_>, now: Monotonic) -> BTreeMap<PathBuf, Access> {
         self.is_searched = true;
+        self.has_news = false;
         self.removed.retain(|(_, end)| now < *end);
         let mut found = BTreeMap::new();
         for target in self.current() {

@@ -17,7 +17,20 @@ pub(super) const MAX_COPY_AGE_NANOS: i64 = 60 * NANOS_PER_SECOND;
 /// of columns or a banner.
 pub(super) const MAX_HEADER_BYTES: u64 = 4096;
 
+/// A copy takes at most this long, and a second for each megabyte. It also covers the lag of a file system's clock.
+const COPY_NANOS: i64 = 2 * NANOS_PER_SECOND;
+const COPY_NANOS_PER_BYTE: i64 = 1000;
+
 const NANOS_PER_SECOND: i64 = 1_000_000_000;
+
+/// What a tail knows of the time in which its file can have been copied.
+#[derive(Clone, Copy)]
+pub(super) struct Sight {
+    /// See [`crate::ledger::Place::seen`].
+    pub(super) seen: i64,
+    /// The file that has the path now.
+    pub(super) at_path: Option<Stat>,
+}
 
 /// An open file that the tail does not know yet.
 pub(super) struct Candidate {
@@ -27,6 +40,8 @@ pub(super) struct Candidate {
     pub(super) head: Vec<u8>,
     /// Whether it is a copy of the file at the path, which has not been truncated yet.
     pub(super) is_copy: bool,
+    /// Whether a log of its own may have such a name, as `web-2` beside `web`.
+    pub(super) is_doubtful: bool,
     /// The finished file that it is, or whose copy it is. It may have more lines.
     pub(super) known: Option<Mark>,
 }
@@ -37,7 +52,15 @@ impl Candidate {
         let head = mark::read_head(&mut content)?;
         let stat = content.stat()?;
         content.rest();
-        Ok(Self { path: path.to_owned(), content, stat, head, is_copy: false, known: None })
+        Ok(Self {
+            path: path.to_owned(),
+            content,
+            stat,
+            head,
+            is_copy: false,
+            is_doubtful: false,
+            known: None,
+        })
     }
 
     /// `None` if it is compressed and incomplete.
@@ -104,20 +127,38 @@ impl Candidate {
         is_start && self.size().is_some_and(|size| size < mark.offset.max(mark.head.length.into()))
     }
 
+    /// Whether equal content would make it that file or its copy. A small file may have only a header that its
+    /// neighbours share, so under a doubtful name the times must be those of a copy too.
+    pub(super) fn may_stand_for(&mut self, file: &FileState, sight: Sight) -> bool {
+        if !self.is_doubtful || file.mark.offset > MAX_HEADER_BYTES || self.has_birth_of(file) {
+            return true;
+        }
+        // The original did not have more bytes when it was last seen.
+        let lead = if self.size() > Some(file.size) { COPY_NANOS } else { MAX_COPY_AGE_NANOS };
+        let is_recent = self.stat.born() >= sight.seen.max(file.mark.modified).saturating_sub(lead);
+        if self.content.is_compressed() {
+            return is_recent || self.stat.created == 0;
+        }
+        let writing = self.stat.modified.saturating_sub(self.stat.born());
+        let copying = (self.stat.size as i64).saturating_mul(COPY_NANOS_PER_BYTE).saturating_add(COPY_NANOS);
+        let is_truncated_after =
+            |live: Stat| live.identity.inode == file.mark.inode && live.modified >= self.stat.modified;
+        is_recent && writing <= copying && sight.at_path.is_some_and(is_truncated_after)
+    }
+
     /// Whether a file with a doubtful name is the known file or its copy, and not a neighbour with the same header.
-    pub(super) fn proves_rotation(&mut self, file: &FileState, is_truncated: bool) -> bool {
+    pub(super) fn proves_rotation(&mut self, file: &FileState, sight: Sight) -> bool {
         let mark = &file.mark;
         if self.matches(mark) {
-            // A copy is written in one go, and a log for much longer.
-            let age = self.stat.modified.saturating_sub(self.stat.created);
-            let is_log = self.stat.created != 0 && age > MAX_COPY_AGE_NANOS;
-            return mark.offset > MAX_HEADER_BYTES || !is_log || self.has_birth_of(file);
+            return self.may_stand_for(file, sight);
         }
+        let is_truncated = sight.at_path.is_some_and(|live| live.identity.inode == mark.inode);
         // A short copy was complete before the bytes that it lacks were written. One equal line is no evidence.
         is_truncated
             && self.stat.modified <= mark.modified
             && mark::starts_with(&self.head, mark.head)
             && self.is_short_copy(mark)
+            && self.may_stand_for(file, sight)
     }
 
     /// Whether the original begins with the content of this file.

@@ -11,7 +11,10 @@ use super::disk::{Handle, Stat};
 const MAX_WINDOW_LOG: u32 = 26;
 const MAX_XZ_KIB: u32 = (1 << (MAX_WINDOW_LOG - 10)) + 1024;
 
-/// Logs shrink to a tenth or a fiftieth. All files wait while one is measured, and zstd can put 30 GiB into a megabyte.
+/// One turn decodes this much of a file. It takes bzip2, the slowest, about 50 ms.
+pub(super) const STEP_BYTES: u64 = 1 << 20;
+
+/// Logs shrink to a tenth or a fiftieth, but zstd can put 30 GiB into a megabyte.
 const MAX_EXPANSION: u64 = 250;
 
 /// Any file may expand to this size, which takes a fraction of a second.
@@ -42,8 +45,17 @@ pub(super) struct Content {
     handle: Arc<dyn Handle>,
     compression: Option<Compression>,
     window: Option<Window>,
-    /// The size after decompression, and the state of the file that it belongs to. No size if it is oversized.
-    measured: Option<(Stat, Option<u64>)>,
+    /// With the state of the file that it belongs to.
+    measured: Option<(Stat, Measurement)>,
+}
+
+/// The result of one pass through a compressed file.
+#[derive(Clone)]
+pub(super) struct Measurement {
+    /// After decompression.
+    pub(super) size: Result<u64, Arc<io::Error>>,
+    /// The bytes at some offsets, so that comparisons need no further pass.
+    pub(super) samples: Vec<(u64, Vec<u8>)>,
 }
 
 /// A decoder and its last output. The next read usually overlaps with that.
@@ -73,6 +85,15 @@ impl Content {
         Self { handle: handle.into(), compression, window: None, measured: None }
     }
 
+    /// Another reader of the same file.
+    pub(super) fn duplicate(&self) -> Self {
+        Self { handle: Arc::clone(&self.handle), compression: self.compression, window: None, measured: None }
+    }
+
+    pub(super) fn set_measurement(&mut self, stat: Stat, measurement: Measurement) {
+        self.measured = Some((stat, measurement));
+    }
+
     pub(super) fn is_compressed(&self) -> bool {
         self.compression.is_some()
     }
@@ -93,20 +114,33 @@ impl Content {
     /// Size of the content of the file in this state. Fails if a compressed file is incomplete, damaged or oversized.
     pub(super) fn size(&mut self, stat: Stat) -> io::Result<u64> {
         let Some(compression) = self.compression else { return Ok(stat.size) };
-        if let Some((_, size)) = self.measured.filter(|(measured, _)| measured.size == stat.size) {
-            return size.ok_or_else(oversized);
+        if let Some((_, known)) = self.measured.as_ref().filter(|(measured, _)| measured.size == stat.size) {
+            return known.size();
         }
         self.window = None;
-        let limit = stat.size.saturating_mul(MAX_EXPANSION).saturating_add(FREE_BYTES);
-        let decoded = io::copy(&mut decoder(&self.handle, compression)?.take(limit), &mut io::sink())?;
-        let size = (decoded < limit).then_some(decoded);
-        self.measured = Some((stat, size));
-        size.ok_or_else(oversized)
+        let mut decoder = decoder(&self.handle, compression)?.take(expansion_limit(stat));
+        let size = check_expansion(stat, io::copy(&mut decoder, &mut io::sink())?).map_err(Arc::new);
+        self.measured.insert((stat, Measurement { size, samples: Vec::new() })).1.size()
     }
 
     /// Fills the buffer. Returns fewer bytes only at the end.
     pub(super) fn read_at(&mut self, offset: u64, buffer: &mut [u8]) -> io::Result<usize> {
         let Some(compression) = self.compression else { return self.handle.read_at(offset, buffer) };
+        if let Some((_, known)) = &self.measured {
+            if offset >= known.size()? {
+                return Ok(0);
+            }
+            let is_wanted =
+                |(start, bytes): &&(u64, Vec<u8>)| *start == offset && bytes.len() >= buffer.len();
+            if let Some((_, bytes)) = known.samples.iter().find(is_wanted) {
+                buffer.copy_from_slice(&bytes[..buffer.len()]);
+                return Ok(buffer.len());
+            }
+        }
+        self.decode_at(compression, offset, buffer)
+    }
+
+    fn decode_at(&mut self, compression: Compression, offset: u64, buffer: &mut [u8]) -> io::Result<usize> {
         let mut window = match self.window.take().filter(|window| window.start <= offset) {
             Some(window) => window,
             None => Window { decoder: decoder(&self.handle, compression)?, start: 0, bytes: Vec::new() },
@@ -114,6 +148,17 @@ impl Content {
         let read = window.read_at(offset, buffer)?;
         self.window = Some(window);
         Ok(read)
+    }
+
+    /// Moves the decoder one step towards a distant offset. Returns false if a read there is quick.
+    pub(super) fn approach(&mut self, offset: u64) -> io::Result<bool> {
+        let Some(compression) = self.compression else { return Ok(false) };
+        let reached = self.window.as_ref().map(|window| window.start).filter(|start| *start <= offset);
+        let next = reached.unwrap_or(0) + STEP_BYTES;
+        if next < offset {
+            self.decode_at(compression, next, &mut [])?;
+        }
+        Ok(next < offset)
     }
 
     /// Up to `length` bytes from the offset.
@@ -127,6 +172,12 @@ impl Content {
     /// Frees the decoder's memory.
     pub(super) fn rest(&mut self) {
         self.window = None;
+    }
+}
+
+impl Measurement {
+    fn size(&self) -> io::Result<u64> {
+        self.size.clone().map_err(|error| io::Error::new(error.kind(), error))
     }
 }
 
@@ -153,10 +204,18 @@ impl Read for Cursor {
     }
 }
 
-fn oversized() -> io::Error {
+/// Fails if a file has expanded to this many bytes, and may not.
+pub(super) fn check_expansion(stat: Stat, decoded: u64) -> io::Result<u64> {
+    if decoded < expansion_limit(stat) {
+        return Ok(decoded);
+    }
     let text =
         format!("it expands to more than {MAX_EXPANSION} times its size: decompress it, if it is a log");
-    io::Error::new(io::ErrorKind::FileTooLarge, text)
+    Err(io::Error::new(io::ErrorKind::FileTooLarge, text))
+}
+
+fn expansion_limit(stat: Stat) -> u64 {
+    stat.size.saturating_mul(MAX_EXPANSION).saturating_add(FREE_BYTES)
 }
 
 fn decoder(handle: &Arc<dyn Handle>, compression: Compression) -> io::Result<Box<dyn Read + Send>> {

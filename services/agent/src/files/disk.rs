@@ -9,14 +9,20 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::UNIX_EPOCH;
 
+use larch_types::Timestamp;
 use notify::{Config, EventKindMask, RecommendedWatcher, RecursiveMode, Watcher};
 use parking_lot::Mutex;
 use rustix::io::Errno;
 use rustix::process::{Resource, getrlimit};
 use tracing::warn;
 
+#[cfg(target_os = "linux")]
+use super::deleted_writes::DeletedWrites;
 use super::links::{self, RealPath};
 use crate::ledger::Link;
+
+/// A bit of a directory's mode.
+const STICKY: u32 = 0o1000;
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Identity {
@@ -32,6 +38,7 @@ pub(crate) struct Stat {
     pub(crate) modified: i64,
     /// 0 if the file system has no such time.
     pub(crate) created: i64,
+    pub(crate) owner: u32,
     /// The file has no name any more.
     pub(crate) is_deleted: bool,
 }
@@ -66,6 +73,14 @@ pub(crate) trait Disk: Send + Sync {
 
     /// Replaces the directories in which a new, renamed or removed file wakes the collector.
     fn watch(&self, directories: BTreeSet<PathBuf>);
+
+    /// Whether users may add files to the directory, but not replace those of others, as in `/tmp`.
+    fn is_sticky(&self, directory: &Path) -> bool;
+
+    /// The last names of the deleted files that were written to lately, in these directories and those of earlier calls.
+    fn deleted_writes(&self, _directories: BTreeSet<&Path>, _time: Timestamp) -> Vec<PathBuf> {
+        Vec::new()
+    }
 }
 
 /// An open file.
@@ -81,11 +96,20 @@ pub(crate) struct OsDisk {
     open_files: Arc<()>,
     max_open_files: usize,
     watcher: Mutex<Option<(RecommendedWatcher, BTreeSet<PathBuf>)>>,
+    #[cfg(target_os = "linux")]
+    deleted_writes: Mutex<DeletedWrites>,
 }
 
 struct OsHandle {
     file: File,
     _counted: Arc<()>,
+}
+
+impl Stat {
+    /// When the file was created, or else a later time.
+    pub(super) fn born(&self) -> i64 {
+        if self.created == 0 { self.modified } else { self.created }
+    }
 }
 
 impl OsDisk {
@@ -104,6 +128,8 @@ impl OsDisk {
             // The ledger and the connections need descriptors too, or no file would ever be finished.
             max_open_files: limit.unwrap_or(usize::MAX) / 4 * 3,
             watcher: Mutex::new(watcher.ok().map(|watcher| (watcher, BTreeSet::new()))),
+            #[cfg(target_os = "linux")]
+            deleted_writes: Mutex::default(),
         }
     }
 }
@@ -163,6 +189,15 @@ impl Disk for OsDisk {
         }
         *watched = directories;
     }
+
+    fn is_sticky(&self, directory: &Path) -> bool {
+        std::fs::metadata(directory).is_ok_and(|metadata| metadata.mode() & STICKY != 0)
+    }
+
+    #[cfg(target_os = "linux")]
+    fn deleted_writes(&self, directories: BTreeSet<&Path>, time: Timestamp) -> Vec<PathBuf> {
+        self.deleted_writes.lock().take(directories, time)
+    }
 }
 
 impl Handle for OsHandle {
@@ -192,12 +227,20 @@ pub(crate) fn is_out_of_descriptors(error: &io::Error) -> bool {
     matches!(Errno::from_io_error(error), Some(Errno::MFILE | Errno::NFILE))
 }
 
+/// Whether a user who could not replace a log may have put this file beside it. `owners` are those of the log.
+pub(crate) fn is_foreign(disk: &dyn Disk, path: &Path, owner: u32, owners: &[u32]) -> bool {
+    !owners.contains(&owner)
+        && !links::is_trusted(owner)
+        && path.parent().is_some_and(|parent| disk.is_sticky(parent))
+}
+
 fn stat_of(metadata: &Metadata) -> Stat {
     let created = metadata.created().ok().and_then(|time| time.duration_since(UNIX_EPOCH).ok());
     Stat {
         created: created.map_or(0, |since| since.as_nanos() as i64),
         identity: Identity { device: metadata.dev(), inode: metadata.ino() },
         size: metadata.len(),
+        owner: metadata.uid(),
         modified: metadata.mtime().saturating_mul(1_000_000_000).saturating_add(metadata.mtime_nsec()),
         is_deleted: metadata.nlink() == 0,
     }

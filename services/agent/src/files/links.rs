@@ -158,14 +158,11 @@ fn walk(path: &Path) -> io::Result<Walk> {
     Err(Errno::ISDIR.into())
 }
 
-#[cfg(not(target_os = "macos"))]
-fn read_link(_parent: &Node, link: &Node) -> io::Result<CString> {
-    Ok(readlinkat(&link.file, "", Vec::new())?)
-}
-
-/// macOS reads a link by its name. A swap of the name, even back again, changes the link's status time.
-#[cfg(target_os = "macos")]
 fn read_link(parent: &Node, link: &Node) -> io::Result<CString> {
+    if !cfg!(target_os = "macos") {
+        return Ok(readlinkat(&link.file, "", Vec::new())?);
+    }
+    // macOS only reads a link by its name. A swap of the name, even back again, changes the link's status time.
     let name = link.path.file_name().unwrap_or_default();
     let target = readlinkat(&parent.file, name, Vec::new())?;
     let named = File::from(openat(&parent.file, name, LOOK, Mode::empty())?).metadata()?;
@@ -180,7 +177,7 @@ fn reversed_names(path: &Path) -> Vec<OsString> {
     path.iter().rev().filter(|name| *name != ".").map(OsStr::to_owned).collect()
 }
 
-fn is_trusted(user: u32) -> bool {
+pub(super) fn is_trusted(user: u32) -> bool {
     user == 0 || user == geteuid().as_raw()
 }
 

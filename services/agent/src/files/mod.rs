@@ -3,6 +3,8 @@
 mod candidate;
 mod claims;
 mod content;
+#[cfg(target_os = "linux")]
+mod deleted_writes;
 mod disk;
 mod format;
 mod links;
@@ -11,14 +13,16 @@ mod names;
 mod pattern;
 mod rotation;
 mod saved;
+mod survey;
 mod tail;
 mod tracked;
+mod view;
 
 pub(crate) use claims::Claims;
 pub(crate) use content::Compression;
 #[cfg(test)]
 pub(crate) use disk::{DirEntry, EntryKind, Handle};
-pub(crate) use disk::{Disk, Identity, OsDisk, Stat, is_out_of_descriptors};
+pub(crate) use disk::{Disk, Identity, OsDisk, Stat, is_foreign, is_out_of_descriptors};
 pub(crate) use format::{Format, lines};
 #[cfg(test)]
 pub(crate) use links::RealPath;

@@ -10,47 +10,20 @@ use std::ffi::OsStr;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::candidate::{Candidate, has_time_of, may_be_copy};
+use super::candidate::{Candidate, MAX_HEADER_BYTES, Sight, has_time_of, may_be_copy};
 use super::claims::Claims;
 use super::content::{Compression, Content};
-use super::disk::{Disk, EntryKind, Identity, Stat, is_missing, is_out_of_descriptors};
+use super::disk::{Disk, EntryKind, Identity, Stat, is_foreign, is_missing, is_out_of_descriptors};
 use super::format::Format;
 use super::links::RealPath;
 use super::mark;
 use super::names::{age_order, is_compressed_name, origins, scheme};
+use super::survey::Surveys;
 use super::tracked::TrackedFile;
+use super::view::{Listing, Sibling, View};
 use crate::ledger::{FileState, Mark};
 
-/// A file that is not open.
-#[derive(Clone)]
-pub(super) struct Sibling {
-    pub(super) path: PathBuf,
-    pub(super) stat: Stat,
-}
-
-/// The files beside the path, and in the directories of rotated files.
-#[derive(Default)]
-pub(super) struct Listing {
-    /// The rotated files, and the places where a closed file may be.
-    pub(super) siblings: Vec<Sibling>,
-    /// Names such as `web-2`, with their inodes. They only count as rotated once a known file has got such a name.
-    pub(super) strangers: Vec<(PathBuf, u64)>,
-}
-
-/// The files at one moment.
-pub(super) struct View {
-    /// The file at the path.
-    pub(super) live: Option<Candidate>,
-    /// The closed files whose content it had. It may be truncated at any time, so a later comparison could fail.
-    in_live: Vec<u64>,
-    /// The open files without a name that have a copy among the rotated files.
-    copied: Vec<u64>,
-    /// Oldest first.
-    pub(super) others: Vec<Candidate>,
-    /// New rotated files that cannot be opened.
-    pub(super) unreadable: Vec<(Sibling, io::Error)>,
-    pub(super) listing: Listing,
-}
+const FOREIGN: &str = "it belongs to another user than the log, and any user may add files to its directory";
 
 pub(super) struct Search<'a> {
     pub(super) disk: &'a dyn Disk,
@@ -68,30 +41,38 @@ pub(super) struct Search<'a> {
     pub(super) oversized: &'a BTreeMap<Identity, Stat>,
     /// Older files were rotated before the known ones.
     pub(super) modified: i64,
+    /// See [`crate::ledger::Place::seen`].
+    pub(super) seen: i64,
+    /// The owners of the log's own files.
+    pub(super) owners: &'a [u32],
 }
 
 impl Search<'_> {
-    /// Checks the open files, and opens the others. `None` if files moved meanwhile.
-    pub(super) fn view(&self, files: &mut [TrackedFile]) -> io::Result<Option<View>> {
+    /// Checks the open files, and opens the others. `None` if files moved meanwhile, or must be surveyed first.
+    pub(super) fn view(&self, files: &mut [TrackedFile], surveys: &mut Surveys) -> io::Result<Option<View>> {
         let mut live = self.open(&self.real.path, false)?;
-        let fingerprint = live.as_mut().map(Candidate::mark_at_end).transpose()?;
-        for file in files.iter_mut() {
-            let Some(content) = &mut file.content else { continue };
-            let stat = content.stat()?;
-            let may_be_replaced = if content.is_compressed() {
-                (stat.size, stat.modified) != (file.stat.size, file.stat.modified)
-            } else {
-                stat.size < file.state.size || !mark::still_matches(&file.state.mark, content)?
-            };
-            if may_be_replaced {
-                file.content = None;
-            }
+        let all: Vec<Mark> =
+            files.iter().map(|file| file.state.mark).chain(self.finished.iter().copied()).collect();
+        if live.as_mut().is_some_and(|live| !surveys.apply(live, &all, false)) {
+            return Ok(None);
         }
+        let fingerprint = live.as_mut().map(Candidate::mark_at_end).transpose()?;
+        close_replaced(files)?;
         let listing = self.list(files)?;
         let missing = listing.lacks(self.finished);
         let mut unreadable = Vec::new();
         let mut others =
             self.open_others(&listing.siblings, files, &missing, live.as_ref(), &mut unreadable)?;
+        // The offset of an open file moves on, and a survey would never catch up.
+        let closed = files.iter().filter(|file| file.content.is_none()).map(|file| file.state.mark);
+        let marks: Vec<Mark> = closed.chain(missing.iter().copied()).collect();
+        let mut is_surveyed = true;
+        for other in &mut others {
+            is_surveyed &= surveys.apply(other, &marks, true);
+        }
+        if !is_surveyed {
+            return Ok(None);
+        }
         find_finished(&missing, &mut others);
         let identities = listing.siblings.iter().map(|sibling| sibling.stat.identity);
         let present = identities.chain(live.as_ref().map(|live| live.stat.identity)).collect();
@@ -118,7 +99,8 @@ impl Search<'_> {
             live.content.rest();
         }
         let is_stable = is_same_file && is_same_content && self.list(files)?.has_names_of(&listing);
-        Ok(is_stable.then_some(View { live, in_live, copied, others, unreadable, listing }))
+        let sight = Sight { seen: self.seen, at_path: live.as_ref().map(|live| live.stat) };
+        Ok(is_stable.then_some(View { live, in_live, copied, others, unreadable, listing, sight }))
     }
 
     /// Whether an unknown file must be read. One that only has the inode of a vanished file belongs to somebody else.
@@ -138,14 +120,13 @@ impl Search<'_> {
         if mark.head.length == 0 || view.copied.contains(&file.id) {
             return None;
         }
-        let is_truncated = view.live.as_ref().is_some_and(|live| live.has_inode_of(mark));
         for (path, _) in &view.listing.strangers {
             let Ok(Some(stat)) = self.disk.stat(path) else { continue };
             if self.claims.contains(stat.identity) || !may_be_copy(mark, stat) {
                 continue;
             }
             let Ok(Some(mut stranger)) = self.open(path, is_compressed_name(path)) else { continue };
-            if stranger.proves_rotation(file, is_truncated)
+            if stranger.proves_rotation(file, view.sight)
                 && open.as_mut().is_none_or(|content| stranger.repeats(content))
             {
                 return Some(path);
@@ -154,14 +135,43 @@ impl Search<'_> {
         None
     }
 
+    /// The archive of a path such as `app.1.log`, which is numbered itself and may have become `app.2.log.gz`.
+    pub(super) fn find_renumbered(&self, view: &View, file: &FileState) -> Option<Candidate> {
+        let own = scheme(&self.real.path);
+        let directory = self.real.path.parent().filter(|_| own.contains('#') && file.mark.head.length > 0)?;
+        for entry in self.disk.list(directory).ok()? {
+            let path = directory.join(entry.name);
+            if !is_compressed_name(&path)
+                || scheme(&path) != own
+                || view.others.iter().any(|other| other.path == path)
+            {
+                continue;
+            }
+            let Ok(Some(mut archive)) = self.open(&path, true) else { continue };
+            // A neighbour may begin with all bytes of a small file.
+            if may_be_copy(&file.mark, archive.stat)
+                && archive.matches(&file.mark)
+                && (file.mark.offset > MAX_HEADER_BYTES || archive.size() == Some(file.size))
+            {
+                return Some(archive);
+            }
+        }
+        None
+    }
+
     /// `None` if the name has nothing to do with the path, and false for a stranger.
     fn is_rotated(&self, path: &Path) -> Option<bool> {
+        Some(self.is_certain(path)? || self.schemes.contains(&scheme(path)))
+    }
+
+    /// `None` if the name has nothing to do with the path, and false if a log of its own may have it.
+    fn is_certain(&self, path: &Path) -> Option<bool> {
         let base =
             self.real.path.file_name().filter(|_| self.format.compression.is_none())?.to_string_lossy();
         let stem = base.rsplit_once('.').map_or(&*base, |(stem, _)| stem);
         let name = Some(path.file_name()?.to_string_lossy()).filter(|name| name.starts_with(stem))?;
         let origin = origins(&name).into_iter().find(|origin| origin.name == base)?;
-        Some(origin.is_certain || self.schemes.contains(&scheme(path)))
+        Some(origin.is_certain)
     }
 
     fn is_matched(&self, path: &Path) -> bool {
@@ -236,8 +246,8 @@ impl Search<'_> {
             let is_compressed = is_compressed_name(path);
             // While the original exists, its compression may be incomplete.
             let has_original = is_compressed && paths.contains(path.with_extension("").as_os_str());
-            let is_foreign = self.claims.contains(stat.identity) && !is_ours;
-            if !is_wanted || is_finished || has_original || is_foreign || !seen.insert(stat.identity) {
+            let is_taken = self.claims.contains(stat.identity) && !is_ours;
+            if !is_wanted || is_finished || has_original || is_taken || !seen.insert(stat.identity) {
                 continue;
             }
             match self.open(path, is_compressed) {
@@ -262,11 +272,15 @@ impl Search<'_> {
             Err(error) if is_missing(&error) => return Ok(None),
             handle => handle?,
         };
+        if path != self.real.path && is_foreign(self.disk, path, handle.stat()?.owner, self.owners) {
+            return Err(io::Error::new(io::ErrorKind::PermissionDenied, FOREIGN));
+        }
         let compression = match self.format.compression {
             None if is_compressed => Some(Compression::detect(&*handle)?),
             configured => configured,
         };
-        Candidate::new(path, Content::new(handle, compression)).map(Some)
+        let candidate = Candidate::new(path, Content::new(handle, compression))?;
+        Ok(Some(Candidate { is_doubtful: self.is_certain(path) == Some(false), ..candidate }))
     }
 }
 
@@ -291,72 +305,21 @@ impl Listing {
     }
 }
 
-impl View {
-    /// Whether the file at the path is this one, whatever its content.
-    pub(super) fn has_at_path(&self, file: &FileState) -> bool {
-        let is_itself = |live: &Candidate| {
-            live.has_inode_of(&file.mark) && (file.created == 0 || live.has_birth_of(file))
+/// Closes the files that no longer have their marked content.
+fn close_replaced(files: &mut [TrackedFile]) -> io::Result<()> {
+    for file in files {
+        let Some(content) = &mut file.content else { continue };
+        let stat = content.stat()?;
+        let may_be_replaced = if content.is_compressed() {
+            (stat.size, stat.modified) != (file.stat.size, file.stat.modified)
+        } else {
+            stat.size < file.state.size || !mark::still_matches(&file.state.mark, content)?
         };
-        self.live.as_ref().is_some_and(is_itself)
-    }
-
-    /// Whether the file at the path only looks like the known one: it was truncated, and got the same bytes again.
-    ///
-    /// The evidence is a new rotated file that has these bytes, and is not a copy of what the path has now.
-    pub(super) fn shows_truncation(&mut self, file: &FileState) -> bool {
-        let mark = &file.mark;
-        let Some(live) = self.live.as_ref().filter(|live| live.has_inode_of(mark)) else { return false };
-        let is_rewritten =
-            |other: &Candidate| live.stat.size == file.size && other.stat.modified <= live.stat.modified;
-        let is_evidence =
-            |other: &mut Candidate| (!other.is_copy || is_rewritten(other)) && other.is_later_form(mark);
-        mark.head.length > 0 && live.stat.modified != mark.modified && self.others.iter_mut().any(is_evidence)
-    }
-
-    /// Takes a rotated file that was empty when it was closed. It has no content that could identify a copy.
-    pub(super) fn take_empty(&mut self, file: &FileState, claims: &Claims) -> Option<Candidate> {
-        let is_itself = |other: &Candidate| {
-            other.has_birth_of(file)
-                && (file.created != 0 || other.stat.size == 0)
-                && !claims.contains(other.stat.identity)
-        };
-        let index = self.others.iter().position(is_itself)?;
-        Some(self.others.remove(index))
-    }
-
-    /// Takes the file that has the content of a closed one: that file itself, or else its copy.
-    pub(super) fn take_match(&mut self, file: &FileState) -> Option<Candidate> {
-        let mark = &file.mark;
-        let is_in_live = self.in_live.contains(&file.id);
-        if is_in_live
-            && self.live.as_ref().is_some_and(|live| live.has_inode_of(mark))
-            && !self.shows_truncation(file)
-        {
-            return self.live.take();
-        }
-        let is_itself = |other: &mut Candidate| other.has_inode_of(mark) && other.matches(mark);
-        let unchanged =
-            self.others.iter_mut().position(|other| other.stat.modified == mark.modified && is_itself(other));
-        let itself = self.others.iter_mut().position(is_itself);
-        // After a compression, a later file may have the inode. So the oldest one wins.
-        let later_form = |other: &mut Candidate| {
-            (itself.is_none() || other.content.is_compressed()) && other.is_later_form(mark)
-        };
-        let oldest = || self.others.iter_mut().position(later_form).into_iter().chain(itself).min();
-        if let Some(index) = unchanged.or_else(oldest) {
-            return Some(self.others.remove(index));
-        }
-        let is_unknown = |other: &mut Candidate| may_be_copy(mark, other.stat) && !other.is_finished();
-        let whole = self.others.iter_mut().position(|other| other.matches(mark) && is_unknown(other));
-        let index = whole.or_else(|| {
-            self.others.iter_mut().position(|other| other.is_short_copy(mark) && is_unknown(other))
-        });
-        match index {
-            Some(index) => Some(self.others.remove(index)),
-            // A volume that was moved has new inodes.
-            None => self.live.take_if(|_| is_in_live && mark.offset > 0),
+        if may_be_replaced {
+            file.content = None;
         }
     }
+    Ok(())
 }
 
 /// Finds each finished file again, as itself or as one copy. The surest evidence comes first.

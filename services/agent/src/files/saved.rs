@@ -157,6 +157,7 @@ impl Handle for OpenRest {
             size: self.rest.end(),
             modified: self.modified,
             created: 0,
+            owner: 0,
             is_deleted: true,
         })
     }

@@ -80,6 +80,12 @@ pub(crate) struct Place {
     /// Unusual names to which the path was seen to rotate, such as `app.#.log`.
     #[prost(string, repeated, tag = "9")]
     pub(crate) schemes: Vec<String>,
+    /// When the files were last seen in this state.
+    #[prost(int64, tag = "10")]
+    pub(crate) seen: i64,
+    /// The owner of the last file at the path.
+    #[prost(uint32, tag = "11")]
+    pub(crate) owner: u32,
 }
 
 /// A link that neither root nor the agent's user made.
@@ -116,6 +122,11 @@ pub(crate) struct FileState {
     /// Tells an empty file from a later one with its inode. 0 if the file system has no such time.
     #[prost(int64, tag = "8")]
     pub(crate) created: i64,
+    /// Whether it had the path of its track, and was not rotated yet.
+    #[prost(bool, tag = "9")]
+    pub(crate) was_live: bool,
+    #[prost(uint32, tag = "10")]
+    pub(crate) owner: u32,
 }
 
 /// Identifies a file and an offset in it.

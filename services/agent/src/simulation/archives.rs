@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
+use super::delivery::flood;
 use super::rotations::go_down;
 use super::{FILES, LOG, Scene, check, check_seeds};
+use crate::files::Disk;
 
 pub(super) const MISSING: &str = "larch_agent_missing_files_total";
 
@@ -291,21 +293,37 @@ fn an_older_archive_shows_that_no_rotation_of_an_empty_file_has_expired() {
 }
 
 #[test]
-fn a_restart_that_closes_a_compressed_and_deleted_file_is_reported() {
+fn other_files_are_read_while_a_large_archive_is_decoded() {
     check_seeds(0, FILES, async |scene| {
+        let other = "/log/other.log";
+        let archive = "/log/app.log.1.zst";
+        let noise =
+            |scene: &Scene| (0..500).map(|_| scene.world.env.random.below(u64::MAX).to_string()).collect();
+        let lines: Vec<String> = (0..400).map(|_| noise(scene)).collect();
+        scene.write_lines(LOG, lines);
+        scene.settle().await;
+        go_down(scene).await;
         scene.write(LOG, 5);
-        let write = scene.disk.writer(LOG);
-        scene.wait(2000).await;
-        scene.disk.compress_with("gzip", LOG, "/log/app.log.1.gz");
-        scene.write(LOG, 5);
-        scene.wait(3000).await;
-        assert_eq!(scene.metric(MISSING), 0);
-        for _ in 0..2 {
-            scene.stop().await;
-            scene.start().await;
-            write("late\n");
-            scene.settle().await;
-            assert_eq!(scene.metric(MISSING), 1);
+        scene.disk.compress_with("zstd", LOG, archive);
+        flood(scene, other, 200);
+        scene.disk.reads.lock().clear();
+        scene.start().await;
+        scene.settle().await;
+        let [other, archive] = [other, archive].map(|path| scene.disk.stat(path.as_ref()).unwrap().unwrap());
+        // One pass measures the archive, and one finds the unread lines.
+        let mut has_had_turn = false;
+        let mut passes = 0;
+        let mut position = 0;
+        for (inode, offset) in scene.disk.reads.lock().iter().copied() {
+            has_had_turn |= inode == other.identity.inode && offset > 0;
+            if inode == archive.identity.inode {
+                if position < archive.size * 3 / 4 && offset >= archive.size * 3 / 4 {
+                    assert!(has_had_turn);
+                    passes += 1;
+                }
+                position = offset;
+            }
         }
+        assert_eq!(passes, 2);
     });
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{FILES, LOG, Scene, check};
+use super::{FILES, LOG, Scene, check, check_seeds};
 use crate::intake::Discovered;
 
 pub(super) const PODS: &str = "
@@ -206,5 +206,19 @@ fn labels_change_before_the_replay() {
         scene.server.accept_all();
         scene.settle().await;
         assert_eq!(scene.server.rows.lock().iter().filter(|row| row.labels.contains("new")).count(), 1);
+    });
+}
+
+#[test]
+fn tail_from_end_waits_for_a_late_discovery() {
+    check_seeds(0, &format!("{PODS}    tail_from_end: true"), async |scene| {
+        // The simulated clock has not moved since the start.
+        scene.disk.append("/pods/a/0.log", "old\n");
+        scene.wait(3000).await;
+        scene.write("/pods/b/0.log", 5);
+        scene.wait(3000).await;
+        scene.publish(pods(&[("a", "shop"), ("b", "cart")])).await;
+        scene.wait(3000).await;
+        scene.write("/pods/a/0.log", 5);
     });
 }

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
 
 use larch_runtime::Clock;
+use larch_types::Timestamp;
 use parking_lot::Mutex;
 use rustix::io::Errno;
 
@@ -17,6 +18,9 @@ pub(super) struct SimDisk {
     clock: Arc<dyn Clock>,
     pub(super) state: Mutex<FileSystem>,
     pub(super) interruption: Interruption,
+    pub(super) reads: Reads,
+    /// The last names of the deleted files that were written to.
+    pub(super) deleted_writes: Arc<Mutex<Vec<PathBuf>>>,
 }
 
 /// Work of another process, and the number of the agent's calls after which it happens.
@@ -25,7 +29,10 @@ pub(super) struct Interruption(Arc<Mutex<Option<(usize, Work)>>>);
 
 type Work = Box<dyn FnOnce() + Send>;
 
-struct OpenFile(Arc<File>, Interruption);
+/// The inode and the offset of each read.
+pub(super) type Reads = Arc<Mutex<Vec<(u64, u64)>>>;
+
+struct OpenFile(Arc<File>, Interruption, Reads);
 
 #[derive(Default)]
 pub(super) struct FileSystem {
@@ -37,8 +44,9 @@ pub(super) struct FileSystem {
     pub(super) errors: BTreeMap<PathBuf, Errno>,
 }
 
+/// The second part is the name that it had when it was deleted.
 #[derive(Default)]
-pub(super) struct File(Mutex<(Stat, Vec<u8>)>);
+pub(super) struct File(Mutex<(Stat, Vec<u8>)>, Mutex<Option<PathBuf>>);
 
 impl Interruption {
     pub(super) fn set(&self, calls: usize, work: impl FnOnce() + Send + 'static) {
@@ -56,7 +64,13 @@ impl Interruption {
 
 impl SimDisk {
     pub(super) fn new(clock: Arc<dyn Clock>) -> Self {
-        Self { clock, state: Mutex::default(), interruption: Interruption::default() }
+        Self {
+            clock,
+            state: Mutex::default(),
+            interruption: Interruption::default(),
+            reads: Reads::default(),
+            deleted_writes: Arc::default(),
+        }
     }
 
     /// Creates the file if it is missing.
@@ -89,6 +103,7 @@ impl SimDisk {
         let mut state = self.state.lock();
         if let Some(file) = state.names.remove(Path::new(path)) {
             file.0.lock().0.is_deleted = true;
+            *file.1.lock() = Some(path.into());
         }
         state.watcher.iter().for_each(|watcher| watcher.notify_event());
     }
@@ -149,7 +164,9 @@ impl SimDisk {
     pub(super) fn writer(&self, path: &str) -> impl Fn(&str) + use<> {
         let file = Arc::clone(&self.state.lock().names[Path::new(path)]);
         let clock = Arc::clone(&self.clock);
+        let deleted_writes = Arc::clone(&self.deleted_writes);
         move |text| {
+            deleted_writes.lock().extend(file.1.lock().clone());
             let (stat, content) = &mut *file.0.lock();
             content.extend(text.as_bytes());
             stat.size = content.len() as u64;
@@ -213,7 +230,7 @@ impl Disk for SimDisk {
             return Err((*error).into());
         }
         let file = state.names.get(path).ok_or(io::ErrorKind::NotFound)?;
-        Ok(Box::new(OpenFile(Arc::clone(file), self.interruption.clone())))
+        Ok(Box::new(OpenFile(Arc::clone(file), self.interruption.clone(), Arc::clone(&self.reads))))
     }
 
     fn resolve(&self, path: &Path) -> Option<RealPath> {
@@ -225,6 +242,14 @@ impl Disk for SimDisk {
     }
 
     fn watch(&self, _directories: BTreeSet<PathBuf>) {}
+
+    fn is_sticky(&self, _directory: &Path) -> bool {
+        false
+    }
+
+    fn deleted_writes(&self, _directories: BTreeSet<&Path>, _time: Timestamp) -> Vec<PathBuf> {
+        std::mem::take(&mut self.deleted_writes.lock())
+    }
 }
 
 impl Handle for OpenFile {
@@ -236,6 +261,7 @@ impl Handle for OpenFile {
     fn read_at(&self, offset: u64, buffer: &mut [u8]) -> io::Result<usize> {
         self.1.count_call();
         let file = self.0.0.lock();
+        self.2.lock().push((file.0.identity.inode, offset));
         io::Read::read(&mut file.1.get(offset as usize..).unwrap_or_default(), buffer)
     }
 }

@@ -9,6 +9,7 @@ mod neighbours;
 mod rotations;
 mod server;
 mod twins;
+mod warnings;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -106,6 +107,7 @@ impl Scene {
         let pause = Pause::default();
         let control = Arc::new(Control::default());
         self.disk.state.lock().watcher = self.has_events.then(|| Arc::clone(&control));
+        self.disk.deleted_writes.lock().clear();
         let shared = Shared {
             env: self.world.env.clone(),
             scope: Scope::with_pause(pause.clone()),

@@ -198,3 +198,71 @@ fn a_single_run_waits_for_a_file_that_may_be_a_fresh_copy() {
         agent.ended().await;
     });
 }
+
+#[test]
+fn one_rename_gives_no_neighbour_the_name_of_the_file() {
+    for (has_successor, is_down) in [(true, false), (false, false), (true, true), (false, true)] {
+        check(FILES, async |scene| {
+            scene.write(LOG, 5);
+            scene.settle().await;
+            scene.disk.rename(LOG, "/log/app-20.log");
+            if has_successor {
+                scene.write(LOG, 5);
+            }
+            scene.settle().await;
+            if is_down {
+                go_down(scene).await;
+            }
+            scene.write_lines("/log/app-2.log", ["neighbour".to_owned()]);
+            if has_successor {
+                scene.write(LOG, 5);
+            }
+            if is_down {
+                scene.start().await;
+            }
+            scene.settle().await;
+            for row in scene.server.rows.lock().iter() {
+                assert_eq!(row.labels.contains("app-2.log"), row.line == "neighbour", "{}", row.line);
+            }
+        });
+    }
+}
+
+#[test]
+fn a_neighbour_with_a_learned_name_is_not_sent_at_the_next_rotation() {
+    check(&FILES.replace("*.log", "app.log"), async |scene| {
+        for number in 20..23 {
+            scene.disk.append("/log/app-2.log", "private\n");
+            scene.wait(3000).await;
+            scene.write(LOG, 5);
+            scene.settle().await;
+            scene.disk.append("/log/app-2.log", "private\n");
+            scene.disk.rename(LOG, &format!("/log/app-{number}.log"));
+            scene.disk.append(LOG, "");
+            scene.wait(3000).await;
+        }
+    });
+}
+
+#[test]
+fn a_neighbour_that_begins_with_a_whole_small_file_is_no_copy() {
+    for (is_truncated, is_down) in [(true, false), (true, true), (false, true)] {
+        check_seeds(0, &FILES.replace("*.log", "web"), async |scene| {
+            start_twins(scene, 0).await;
+            if is_down {
+                scene.stop().await;
+                scene.wait(600_000).await;
+            }
+            if is_truncated {
+                scene.disk.truncate("/log/web");
+            } else {
+                scene.disk.remove("/log/web");
+            }
+            if is_down {
+                scene.start().await;
+            }
+            scene.settle().await;
+            assert_eq!(scene.metric(MISSING), 1);
+        });
+    }
+}

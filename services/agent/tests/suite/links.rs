@@ -57,8 +57,37 @@ async fn links_lead_only_to_files_that_their_owner_may_read() {
     let mut lines: Vec<_> = rows.lines().map(|row| row.rsplit('"').nth(1).unwrap()).collect();
     lines.sort_unstable();
     assert_eq!(lines, ["home/own", "logs/plain.log", "root/pod", "root/public"], "{output:?}");
+    assert_eq!(output.status.code(), Some(1));
     let log = String::from_utf8_lossy(&output.stderr);
     for name in ["direct.log", "chained.log", "directory/a.log", "inside.log", "hard.log", "public.1"] {
         assert!(log.lines().any(|line| line.contains(name) && line.contains("a link")), "{name}: {log}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_file_of_another_user_in_a_shared_directory_is_no_rotated_file() {
+    if !rustix::process::geteuid().is_root() {
+        return eprintln!("skipped: only root can create the files of another user");
+    }
+    for (pattern, is_matched) in [("logs/app.log", false), ("logs/*", true)] {
+        let temporary = tempfile::tempdir().unwrap();
+        let folder = temporary.path();
+        file(folder, "logs/app.log", 0, 0o644);
+        file(folder, "logs/app.log.7", USER, 0o644);
+        set_permissions(folder.join("logs"), Permissions::from_mode(0o1777)).unwrap();
+        let later = std::time::UNIX_EPOCH + std::time::Duration::from_secs(4_000_000_000);
+        std::fs::File::open(folder.join("logs/app.log.7")).unwrap().set_modified(later).unwrap();
+
+        let recorder = Recorder::start().await;
+        let url = format!("http://{}", recorder.address);
+        let output = agent(folder).args(["--once", "--url", &url, pattern]).output().unwrap();
+        let rows = recorder.rows(0, folder).await;
+        assert_eq!(rows.lines().count(), 1 + usize::from(is_matched), "{rows}");
+        assert_eq!(rows.matches(r#"filename="logs/app.log""#).count(), 1, "{rows}");
+        assert_eq!(
+            String::from_utf8_lossy(&output.stderr).contains("another user"),
+            !is_matched,
+            "{output:?}"
+        );
     }
 }

@@ -6,7 +6,7 @@ use std::process::Stdio;
 use axum::Router;
 use http::StatusCode;
 
-use crate::surroundings::{agent, serve, write};
+use crate::surroundings::{Recorder, agent, serve, write};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_line_above_the_burst_size_is_named_with_the_cure() {
@@ -58,4 +58,19 @@ fn a_dry_run_ends_quietly_when_nobody_reads() {
         output.status.success() && !String::from_utf8_lossy(&output.stderr).contains("pipe"),
         "{output:?}"
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_rotated_directory_that_does_not_exist_is_named() {
+    for (directory, is_named) in [("old", false), ("odl", true)] {
+        let temporary = tempfile::tempdir().unwrap();
+        let folder = temporary.path();
+        write(folder, "logs/app.log", "a\n");
+        write(folder, "logs/old/other", "");
+        let url = format!("http://{}", Recorder::start().await.address);
+        let arguments = ["--once", "--url", &url, "--rotated-dir", directory, "logs/*.log"];
+        let output = agent(folder).args(arguments).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        assert_eq!(String::from_utf8_lossy(&output.stderr).contains("--rotated-dir"), is_named, "{output:?}");
+    }
 }

@@ -1,17 +1,18 @@
 //! Names such as `app.1.log` and `web-2`, which may be rotated files or logs of their own.
 //!
-//! They count as rotated once a known file, or its copy, has got a name of the same scheme.
+//! An unknown one counts as rotated if a known file, or its copy, has got a name of the same scheme, and if it has
+//! appeared together with a rotation of the path.
 
 use std::io;
 use std::path::Path;
 
 use super::{Surroundings, Tail};
 use crate::files::candidate::{Candidate, MAX_COPY_AGE_NANOS};
-use crate::files::claims::Claims;
 use crate::files::content::Content;
-use crate::files::disk::Identity;
-use crate::files::names::scheme;
-use crate::files::rotation::View;
+use crate::files::disk::{Identity, Stat};
+use crate::files::mark;
+use crate::files::names::{origins, scheme};
+use crate::files::view::View;
 
 /// A path has one scheme, unless its rotation was configured anew.
 const MAX_SCHEMES: usize = 8;
@@ -25,6 +26,15 @@ pub(crate) enum Admission {
     Nothing,
 }
 
+/// What has happened to the file at the path.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Rotation {
+    /// It has lost the path.
+    Replaced,
+    /// It has other content, or had none, so it may have been copied and truncated.
+    Rewritten,
+}
+
 impl Admission {
     pub(super) fn allows(self, identity: Identity) -> bool {
         self == Self::Any || self == Self::Only(identity)
@@ -32,11 +42,59 @@ impl Admission {
 }
 
 impl Tail {
-    /// Whether a file with a doubtful name is one of its rotated files.
-    pub(crate) fn has_rotated(&self, path: &Path, identity: Identity, claims: &Claims) -> bool {
-        !self.schemes.is_empty()
-            && self.schemes.contains(&scheme(path))
-            && (!claims.contains(identity) || self.files.iter().any(|file| file.stat.identity == identity))
+    /// Whether a file with a doubtful name is one that it reads, or has finished.
+    pub(crate) fn has_rotated(&self, path: &Path, stat: Stat, around: &Surroundings<'_>) -> bool {
+        if self.schemes.is_empty() || !self.schemes.contains(&scheme(path)) {
+            return false;
+        }
+        if around.claims.contains(stat.identity) {
+            return self.files.iter().any(|file| file.stat.identity == stat.identity);
+        }
+        let has_content = |known| {
+            let handle = around.disk.open(path, &self.real.links);
+            handle
+                .and_then(|handle| mark::still_matches(known, &mut Content::new(handle, None)))
+                .unwrap_or(false)
+        };
+        let mut marks = self.finished.iter().filter(|known| known.inode == stat.identity.inode);
+        marks
+            .any(|known| (known.modified == stat.modified && known.offset == stat.size) || has_content(known))
+    }
+
+    /// Whether a rotation of the path explains an unknown file with a doubtful name.
+    pub(super) fn explains(
+        &self,
+        other: &Candidate,
+        rotation: Option<Rotation>,
+        at_path: Option<Stat>,
+    ) -> bool {
+        let stat = other.stat;
+        if self
+            .last_empty
+            .is_some_and(|empty| empty.identity == stat.identity && empty.created == stat.created)
+        {
+            return true;
+        }
+        // A renamed file had the path before the present one.
+        let is_too_young = rotation == Some(Rotation::Replaced)
+            && !other.content.is_compressed()
+            && at_path.is_some_and(|live| stat.created > live.created);
+        rotation.is_some() && stat.born() >= self.modified && !is_too_young
+    }
+
+    /// Whether one of its files may have had this path. With `is_sure`, a doubtful name must be a learned one.
+    pub(crate) fn may_have_had(&self, path: &Path, is_sure: bool, around: &Surroundings<'_>) -> bool {
+        let (Some(own), Some(base)) = (self.directory(), self.real.path.file_name()) else { return false };
+        let Some((directory, name)) = path.parent().zip(path.file_name()) else { return false };
+        if directory != own
+            && !around.format.rotated_directories_of(own).iter().any(|other| other == directory)
+        {
+            return false;
+        }
+        let is_trusted = !is_sure || self.schemes.contains(&scheme(path));
+        let text = name.to_string_lossy();
+        name == base
+            || origins(&text).iter().any(|origin| *base == *origin.name && (origin.is_certain || is_trusted))
     }
 
     pub(super) fn learn_from_renames(&mut self, view: &View) {

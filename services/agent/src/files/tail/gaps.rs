@@ -1,11 +1,14 @@
-//! Decides whether a known file that is no longer open may have had lines that were never read.
+//! Decides whether a known file may have had lines that were never read.
 
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;
+use std::path::Path;
 
 use super::MissingFile;
 use crate::files::candidate::Candidate;
-use crate::files::rotation::{Search, View};
+use crate::files::names::is_compressed_name;
+use crate::files::rotation::Search;
+use crate::files::view::View;
 use crate::ledger::FileState;
 
 const NO_COPY: &str = "neither it nor a copy is found: keep more rotated files, and if they go elsewhere, name that in rotated_directories";
@@ -13,26 +16,43 @@ const UNKNOWN_NAME: &str = "it was empty, so nothing shows whether the new files
                             copies: if so, let the pattern match them, and decompress them";
 const EXPIRED: &str =
     "it was empty, so nothing shows whether the oldest rotated file is its copy: keep more rotated files";
-const CLOSED: &str = "it was deleted, and a writer may still have it open: use delaycompress in logrotate";
+const EMPTIED: &str =
+    "it was changed but is still empty, so it was touched, or got lines and was truncated without a copy";
+const ENDED: &str =
+    "it was deleted while it was not open; all of its known lines are read, and it had probably ended";
 
-/// For a file whose content is found nowhere.
+/// For a file whose content is found nowhere. `time` is the present.
 pub(super) fn of_gone_file(
     file: &FileState,
-    reason: &'static str,
     view: &View,
     search: &Search<'_>,
+    time: i64,
 ) -> Option<MissingFile> {
-    if file.is_deleted || search.format.compression.is_some() {
+    let is_read = file.mark.offset >= file.size;
+    let is_sent_archive = is_read && is_compressed_name(path_of(file));
+    if file.is_deleted || is_sent_archive || search.format.compression.is_some() {
         return None;
     }
     let problem = if file.mark.head.length > 0 { NO_COPY } else { problem_of_empty(file, view, search)? };
-    Some(missing(file, reason, problem))
+    // A deleted log that was quiet for longer than it was out of sight is the usual end of a pod.
+    let quiet = search.seen.saturating_sub(file.mark.modified);
+    let has_ended =
+        !file.was_live || (view.sight.at_path.is_none() && quiet > time.saturating_sub(search.seen));
+    if problem == NO_COPY && is_read && has_ended {
+        return Some(missing(file, MissingFile::ENDED, ENDED));
+    }
+    Some(missing(file, if view.has_at_path(file) { "truncated" } else { "vanished" }, problem))
 }
 
-/// For a file that has been closed. A deleted one cannot be opened again, and no copy gets its later lines.
-pub(super) fn of_closed_file(file: &FileState, search: &Search<'_>) -> Option<MissingFile> {
-    (file.is_deleted && search.format.compression.is_none())
-        .then(|| missing(file, MissingFile::DELETED, CLOSED))
+/// For an empty file that still has the path.
+pub(super) fn of_empty_file(file: &FileState, view: &View, search: &Search<'_>) -> Option<MissingFile> {
+    let stat = view.sight.at_path.filter(|stat| stat.size == 0 && stat.modified != file.mark.modified)?;
+    let has_copy = view.listing.siblings.iter().any(|sibling| sibling.stat.modified > file.mark.modified)
+        || view.others.iter().any(|other| search.is_new(&other.path, other.stat));
+    // A write changes the time before the size.
+    let is_unchanged = search.disk.stat(&search.real.path).is_ok_and(|now| now == Some(stat));
+    (!has_copy && is_unchanged && search.format.compression.is_none())
+        .then(|| missing(file, "emptied", EMPTIED))
 }
 
 /// An empty file is read anew, at the path or as one of the new rotated files, but no content identifies it there.
@@ -66,8 +86,7 @@ fn problem_of_empty(file: &FileState, view: &View, search: &Search<'_>) -> Optio
 fn has_new_stranger(since: i64, view: &View, search: &Search<'_>) -> bool {
     for (path, _) in &view.listing.strangers {
         let Ok(Some(stat)) = search.disk.stat(path) else { continue };
-        let born = if stat.created == 0 { stat.modified } else { stat.created };
-        if born > since && stat.size > 0 && !search.claims.contains(stat.identity) {
+        if stat.born() > since && stat.size > 0 && !search.claims.contains(stat.identity) {
             return true;
         }
     }
@@ -75,5 +94,9 @@ fn has_new_stranger(since: i64, view: &View, search: &Search<'_>) -> bool {
 }
 
 fn missing(file: &FileState, reason: &'static str, problem: &str) -> MissingFile {
-    MissingFile { reason, path: OsStr::from_bytes(&file.path).into(), problem: problem.to_owned() }
+    MissingFile { reason, path: path_of(file).to_owned(), problem: problem.to_owned() }
+}
+
+fn path_of(file: &FileState) -> &Path {
+    Path::new(OsStr::from_bytes(&file.path))
 }

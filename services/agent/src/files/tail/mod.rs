@@ -2,9 +2,11 @@
 //!
 //! A tail has the file at the path, and the earlier files that are not finished yet. It reads the oldest first.
 
+mod decode;
 mod doubt;
 mod end;
 mod gaps;
+mod retire;
 mod save;
 mod siblings;
 mod update;
@@ -17,31 +19,21 @@ use std::time::Duration;
 
 use larch_types::{Monotonic, Timestamp};
 
+use self::doubt::Rotation;
 pub(crate) use self::doubt::{Admission, may_be_fresh_copy};
 pub(crate) use self::save::SavePass;
 use self::siblings::Siblings;
 use super::candidate::MAX_HEADER_BYTES;
 use super::claims::Claims;
-use super::content::Content;
 use super::disk::{Disk, Stat};
 use super::format::Format;
 use super::links::RealPath;
-use super::saved::SAVED;
+use super::survey::Surveys;
 use super::tracked::{Outcome, TrackedFile};
 use crate::ledger::{Block, FileState, Imports, Mark, Place};
 
 /// A rotated file that has not grown for this long is complete, even without a last newline.
 const COMPLETE_AFTER: Duration = Duration::from_secs(5);
-
-/// How long a rotated file stays open without growing. The newest one may still have writers, such as the old workers of
-/// a web server, and only an open file shows their lines after it is compressed and deleted.
-const SHORT_LINGER: Duration = Duration::from_secs(10);
-const LONG_LINGER: Duration = Duration::from_secs(300);
-
-/// Finished files are remembered while they exist, up to this number. The last few are remembered in any case, because
-/// they may return compressed.
-const MAX_FINISHED: usize = 1024;
-const RECENT_FINISHED: usize = 16;
 
 pub(crate) struct Surroundings<'a> {
     pub(crate) disk: &'a dyn Disk,
@@ -66,8 +58,8 @@ pub(crate) struct MissingFile {
 }
 
 impl MissingFile {
-    /// The reason of a deleted file that was closed early. Only lines that are written after that are lost.
-    pub(crate) const DELETED: &str = "deleted";
+    /// The reason of a file that was read to its end, and had probably got its last line.
+    pub(crate) const ENDED: &str = "ended";
 }
 
 pub(crate) struct Tail {
@@ -75,7 +67,12 @@ pub(crate) struct Tail {
     real: RealPath,
     /// See [`Place::schemes`].
     schemes: Vec<String>,
+    /// How the file at the path has changed since new files were last added.
+    rotation: Option<Rotation>,
+    /// The last file that was closed while it was empty. No mark can remember it.
+    last_empty: Option<Stat>,
     siblings: Siblings,
+    surveys: Surveys,
     pub(crate) admission: Admission,
     /// The file at the path that was not admitted.
     waiting: Option<Stat>,
@@ -84,6 +81,10 @@ pub(crate) struct Tail {
     finished: Vec<Mark>,
     /// See [`Place::modified`].
     modified: i64,
+    /// See [`Place::seen`].
+    seen: i64,
+    /// See [`Place::owner`].
+    owner: u32,
     next_file: u64,
     /// Where the first file starts, from a positions file.
     import: Option<Mark>,
@@ -112,12 +113,17 @@ impl Tail {
             path,
             real: RealPath { path: OsStr::from_bytes(&place.real_path).into(), links: place.links },
             schemes: place.schemes,
+            rotation: None,
+            last_empty: None,
             siblings: Siblings::new(now),
+            surveys: Surveys::default(),
             admission: Admission::Any,
             waiting: None,
             files: place.files.into_iter().map(|state| TrackedFile::closed(state, now)).collect(),
             finished,
             modified: place.modified,
+            seen: place.seen,
+            owner: place.owner,
             next_file: place.next_file,
             import: None,
             matched: Vec::new(),
@@ -161,6 +167,8 @@ impl Tail {
             links: self.real.links.clone(),
             schemes: self.schemes.clone(),
             modified: self.modified,
+            seen: self.seen,
+            owner: self.owner,
             next_file: self.next_file,
             ..Place::default()
         }
@@ -178,6 +186,12 @@ impl Tail {
     /// The file at the path.
     pub(crate) fn live(&self) -> Option<&FileState> {
         self.files.iter().find(|file| file.is_live).map(|file| &file.state)
+    }
+
+    /// The owners of its files, and of the one that has the path now.
+    pub(crate) fn owners(&self, disk: &dyn Disk) -> Vec<u32> {
+        let at_path = disk.stat(&self.path).ok().flatten().map(|stat| stat.owner);
+        self.files.iter().map(|file| file.state.owner).chain([self.owner]).chain(at_path).collect()
     }
 
     pub(crate) fn is_binary(&self) -> bool {
@@ -198,22 +212,15 @@ impl Tail {
         self.files.is_empty() && self.matched.is_empty()
     }
 
+    /// Whether it has a deleted file open that was written to since this time.
+    pub(crate) fn reads_deleted(&self, since: Timestamp) -> bool {
+        let mut stats = self.files.iter().filter_map(|file| file.content.as_ref()?.stat().ok());
+        stats.any(|stat| stat.is_deleted && stat.modified >= since.nanos())
+    }
+
     /// Disk space that only this tail keeps in use.
     pub(crate) fn pinned_bytes(&self) -> u64 {
         self.files.iter().map(TrackedFile::pinned_bytes).sum()
-    }
-
-    pub(crate) fn has_large_decoder(&self) -> bool {
-        self.files.iter().any(|file| file.content.as_ref().is_some_and(Content::has_large_decoder))
-    }
-
-    pub(crate) fn needs_large_decoder(&self, is_replaying: bool) -> bool {
-        let mut pending = self.files.iter().filter(|file| is_replaying || file.unread_bytes() > 0);
-        pending.any(|file| file.content.as_ref().is_some_and(Content::needs_large_decoder))
-    }
-
-    pub(crate) fn free_decoders(&mut self) {
-        self.files.iter_mut().filter_map(|file| file.content.as_mut()).for_each(Content::rest);
     }
 
     pub(crate) fn set_matched(&mut self, matched: Vec<(PathBuf, Stat)>) {
@@ -270,6 +277,10 @@ impl Tail {
         }
         let modified = self.files.iter().map(|file| file.state.mark.modified).max();
         if !self.needs_search {
+            self.seen = around.time.nanos();
+        }
+        // An incomplete archive must still count as new when it is complete.
+        if !self.needs_search && !self.siblings.awaits_archive() {
             self.modified = self.modified.max(modified.unwrap_or(i64::MIN).min(around.time.nanos()));
         }
         self.has_new_place |= has_changed;
@@ -333,100 +344,10 @@ impl Tail {
         Ok(bytes)
     }
 
-    /// Closes the rotated files that are read, idle, and not needed for a replay.
-    pub(crate) fn retire(&mut self, now: Monotonic, is_needed: impl Fn(u64) -> bool) {
-        let has_successor = self.live().is_some_and(|live| live.size > 0);
-        let newest = self.files.iter().rfind(|file| !file.is_live).map(|file| file.state.id);
-        for file in self.files.iter_mut().filter(|file| !file.is_live) {
-            // Another pattern matches the file under its new name.
-            if let Some((path, seen)) = file.claim.as_ref().and_then(|claim| claim.sighting()) {
-                self.has_new_place |= file.path() != path;
-                file.state.path = path.as_os_str().as_bytes().to_vec();
-                file.changed = file.changed.max(seen);
-            }
-        }
-        while let Some(index) = self.files.iter().position(|file| {
-            let is_done = !file.is_live && file.content.is_some() && file.unread_bytes() == 0;
-            let is_matched = || file.claim.as_ref().is_some_and(|claim| claim.sighting().is_some());
-            let is_old = || has_successor && Some(file.state.id) != newest && !is_matched();
-            // Nobody writes to a saved rest.
-            let is_saved = file.stat.identity == SAVED;
-            is_done
-                && (is_saved || now.since(file.changed) >= if is_old() { SHORT_LINGER } else { LONG_LINGER })
-                && !is_needed(file.state.id)
-        }) {
-            self.finish(index);
-        }
-    }
-
-    /// Closes the file at the path until it changes, if all of it is read.
-    pub(crate) fn rest(&mut self) {
-        for file in self.files.iter_mut().filter(|file| file.is_live && file.unread_bytes() == 0) {
-            file.content = None;
-        }
-    }
-
-    /// Closes and releases all files. The next poll searches them again.
-    pub(crate) fn close(&mut self) {
-        for file in &mut self.files {
-            file.content = None;
-            file.claim = None;
-            file.stat = Stat::default();
-        }
-        self.needs_search = true;
-    }
-
-    /// Closes the deleted files that only wait for late lines.
-    pub(crate) fn release_sent(&mut self, is_needed: impl Fn(u64) -> bool) {
-        let is_sent = |file: &TrackedFile| {
-            file.stat.is_deleted && file.unread_bytes() == 0 && !is_needed(file.state.id)
-        };
-        while let Some(index) = self.files.iter().position(is_sent) {
-            self.finish(index);
-        }
-    }
-
-    /// Closes a deleted file, to free its space. One without unread bytes goes first, and otherwise the oldest.
-    pub(crate) fn release_pinned(&mut self, reason: &'static str) {
-        let deleted = self.files.iter().enumerate().filter(|(_, file)| file.stat.is_deleted);
-        if let Some((index, file)) = deleted.min_by_key(|(_, file)| file.unread_bytes() > 0) {
-            self.lose(reason, file.unread_bytes());
-            self.finish(index);
-        }
-    }
-
     fn must_wait_for(&self, stat: Stat, around: &Surroundings<'_>) -> bool {
         let age = around.time.since(Timestamp::from_nanos(stat.modified));
         let is_young = !age.is_negative() && age.to_std() < around.format.initial_delay;
         self.unreadable == Some(stat) || (around.format.compression.is_some() && is_young)
-    }
-
-    fn finish(&mut self, index: usize) {
-        let file = self.files.remove(index);
-        // The next file may get the inode of a deleted one.
-        let inode = if file.stat.is_deleted { 0 } else { file.state.mark.inode };
-        if file.state.mark.offset > 0 {
-            self.remember(Mark { inode, ..file.state.mark });
-        }
-        self.has_new_place = true;
-    }
-
-    fn remember(&mut self, mark: Mark) {
-        self.forget(mark);
-        self.finished.push(mark);
-        self.finished.drain(..self.finished.len().saturating_sub(MAX_FINISHED));
-        self.has_new_finished = true;
-    }
-
-    fn forget(&mut self, mark: Mark) {
-        self.finished.retain(|known| *known != mark);
-        self.has_new_finished = true;
-    }
-
-    fn forget_finished(&mut self, exists: impl Fn(&Mark) -> bool) {
-        let recent = self.finished.split_off(self.finished.len().saturating_sub(RECENT_FINISHED));
-        self.finished.retain(exists);
-        self.finished.extend(recent);
     }
 
     fn lose(&mut self, reason: &'static str, bytes: u64) {

@@ -4,14 +4,16 @@ use std::collections::BTreeSet;
 use std::io;
 use std::os::unix::ffi::OsStrExt;
 
+use super::doubt::Rotation;
 use super::{Surroundings, Tail, gaps};
 use crate::files::candidate::Candidate;
 use crate::files::disk::Stat;
 use crate::files::format::Format;
 use crate::files::mark;
-use crate::files::rotation::{Search, Sibling, View};
+use crate::files::rotation::Search;
 use crate::files::saved::SAVED;
 use crate::files::tracked::TrackedFile;
+use crate::files::view::{Sibling, View};
 use crate::ledger::{FileState, Mark};
 
 /// A search takes milliseconds, so even fast rotations rarely disturb it twice.
@@ -31,7 +33,11 @@ impl Tail {
         let finished = self.finished.clone();
         let oversized = self.siblings.oversized.clone();
         let matched_names = matched.iter().filter_map(|(path, _)| path.file_name()).collect();
+        let owners = self.owners(around.disk);
         for _ in 0..SEARCH_ATTEMPTS {
+            if self.surveys.running().is_some() {
+                break;
+            }
             let real = around.disk.resolve(&self.path).unwrap_or_else(|| self.real.clone());
             let Surroundings { disk, format, claims, .. } = *around;
             let schemes = self.schemes.clone();
@@ -46,8 +52,10 @@ impl Tail {
                 finished: &finished,
                 oversized: &oversized,
                 modified: self.modified,
+                seen: self.seen,
+                owners: &owners,
             };
-            let Some(mut view) = search.view(&mut self.files)? else { continue };
+            let Some(mut view) = search.view(&mut self.files, &mut self.surveys)? else { continue };
             self.real.clone_from(&real);
             self.relocate(&mut view, &search, around)?;
             self.learn_from_renames(&view);
@@ -71,39 +79,38 @@ impl Tail {
         search: &Search<'_>,
         around: &Surroundings<'_>,
     ) -> io::Result<()> {
-        let at_path = view.live.as_ref().map(|live| live.stat.identity);
+        let at_path = view.sight.at_path.map(|stat| stat.identity);
         let mut index = 0;
         while let Some(file) = self.files.get_mut(index) {
             if file.content.is_some() && view.shows_truncation(&file.state) {
                 file.content = None;
             }
-            let is_truncated = view.has_at_path(&file.state);
-            let reason = if is_truncated && !file.state.is_deleted { "truncated" } else { "vanished" };
+            let state = file.state.clone();
+            let has_path = view.has_at_path(&state);
             let mut found = match &file.content {
                 Some(_) => view.live.take_if(|live| live.stat.identity == file.stat.identity),
                 // If it is still at the path, or was copied, it counts as a new one.
                 None if file.state.mark.head.length == 0 => view.take_empty(&file.state, around.claims),
-                None => view.take_match(&file.state),
+                None => view.take_match(&state).or_else(|| search.find_renumbered(view, &state)),
             };
             let stat = file.content.as_ref().map(|content| content.stat()).transpose()?;
             let is_gone = found.is_none() && stat.is_none();
             // It may have been compressed too quickly for its rotated name to be seen.
             let is_just_deleted = file.is_live && stat.is_some_and(|stat| stat.is_deleted);
             if is_gone || is_just_deleted {
-                let state = file.state.clone();
                 let stranger = search.find_stranger(view, &state, file.content.as_mut());
                 if stranger.is_some_and(|path| self.learn(path)) {
                     return Ok(());
                 }
                 if is_gone {
-                    self.missing.extend(gaps::of_gone_file(&state, reason, view, search));
+                    self.missing.extend(gaps::of_gone_file(&state, view, search, around.time.nanos()));
                 }
             }
-            let file = &mut self.files[index];
-            // Without a successor or a copy, it was not rotated: it has ended, as the log of a pod does.
-            if stat.is_none() && (at_path.is_some() || found.is_some()) {
-                self.missing.extend(gaps::of_closed_file(&file.state, search));
+            if state.was_live {
+                let stays = found.as_ref().is_some_and(|found| Some(found.stat.identity) == at_path);
+                self.note_rotation(&state, has_path, stays, view, search);
             }
+            let file = &mut self.files[index];
             if let Some(rest) = saved_rest(file, found.as_mut().and_then(Candidate::size)) {
                 found = Some(rest);
             }
@@ -115,11 +122,12 @@ impl Tail {
                 observe_rotated(file, stat, around)?;
             } else {
                 file.stat.is_deleted = true;
-                self.lose(reason, unread);
+                self.lose(if has_path && !state.is_deleted { "truncated" } else { "vanished" }, unread);
                 self.finish(index);
                 continue;
             }
             file.is_live = Some(file.stat.identity) == at_path;
+            file.state.was_live = file.is_live;
             if was_live && !file.is_live {
                 file.changed = around.now;
             }
@@ -131,13 +139,61 @@ impl Tail {
         Ok(())
     }
 
+    /// For the file that had the path. `has_path` compares its inode, and `stays` its content.
+    fn note_rotation(
+        &mut self,
+        file: &FileState,
+        has_path: bool,
+        stays: bool,
+        view: &View,
+        search: &Search<'_>,
+    ) {
+        let was_empty = file.mark.head.length == 0;
+        let is_changed = view.sight.at_path.is_some_and(|stat| stat.modified != file.mark.modified);
+        let is_rewritten = if was_empty { is_changed } else { !stays };
+        if !has_path && !stays {
+            self.rotation = Some(Rotation::Replaced);
+        } else if is_rewritten {
+            self.rotation = Some(Rotation::Rewritten);
+        }
+        if was_empty && has_path {
+            self.missing.extend(gaps::of_empty_file(file, view, search));
+        }
+    }
+
     /// Adds the unknown files.
     fn adopt(&mut self, mut view: View, search: &Search<'_>, around: &Surroundings<'_>) -> io::Result<()> {
+        self.adopt_rotated(&mut view, search, around)?;
+        self.adopt_live(view.live, around)?;
+        self.files.sort_by_key(|file| file.is_live);
+        let at_path = view.sight.at_path;
+        self.owner = at_path.map_or(self.owner, |stat| stat.owner);
+        let siblings = view.listing.siblings;
+        self.surveys
+            .retain(|stat| at_path == Some(stat) || siblings.iter().any(|sibling| sibling.stat == stat));
+        let inodes: BTreeSet<u64> = siblings.iter().map(|sibling| sibling.stat.identity.inode).collect();
+        self.forget_finished(|mark| inodes.contains(&mark.inode));
+        self.note_siblings(siblings, view.unreadable, around.now);
+        // An incomplete archive may belong to this rotation.
+        self.rotation.take_if(|_| !self.siblings.awaits_archive());
+        Ok(())
+    }
+
+    fn adopt_rotated(
+        &mut self,
+        view: &mut View,
+        search: &Search<'_>,
+        around: &Surroundings<'_>,
+    ) -> io::Result<()> {
+        // A path that had no file may have had several before this one.
+        let has_new_file = view.live.as_ref().is_some_and(|live| live.stat.modified > self.modified);
+        let rotation = self.rotation.or(has_new_file.then_some(Rotation::Rewritten));
         if let Some(newest) = view.others.iter().rposition(|other| other.is_copy && other.known.is_none()) {
             view.others.remove(newest);
         }
-        for mut other in view.others {
-            let is_new = search.is_new(&other.path, other.stat);
+        for mut other in std::mem::take(&mut view.others) {
+            let is_new = search.is_new(&other.path, other.stat)
+                && (!other.is_doubtful || self.explains(&other, rotation, view.sight.at_path));
             if !is_new && other.known.is_none() {
                 continue;
             }
@@ -169,7 +225,11 @@ impl Tail {
                 _ => {}
             }
         }
-        let mut live = view.live.filter(|live| !around.claims.contains(live.stat.identity));
+        Ok(())
+    }
+
+    fn adopt_live(&mut self, live: Option<Candidate>, around: &Surroundings<'_>) -> io::Result<()> {
+        let mut live = live.filter(|live| !around.claims.contains(live.stat.identity));
         self.waiting = live.take_if(|live| !self.admission.allows(live.stat.identity)).map(|live| live.stat);
         if let Some(mut live) = live {
             let inode = live.stat.identity.inode;
@@ -184,14 +244,10 @@ impl Tail {
             }
             if let Some(live) = self.files.last_mut() {
                 live.is_live = true;
+                live.state.was_live = true;
                 live.state.lines = lines;
             }
         }
-        self.files.sort_by_key(|file| file.is_live);
-        let siblings = view.listing.siblings;
-        let inodes: BTreeSet<u64> = siblings.iter().map(|sibling| sibling.stat.identity.inode).collect();
-        self.forget_finished(|mark| inodes.contains(&mark.inode));
-        self.note_siblings(siblings, view.unreadable);
         Ok(())
     }
 
@@ -225,6 +281,7 @@ fn attach(file: &mut TrackedFile, mut candidate: Candidate, around: &Surrounding
     file.state.mark.inode = identity.inode;
     file.state.mark.modified = candidate.stat.modified;
     file.state.is_deleted = candidate.stat.is_deleted;
+    file.state.owner = candidate.stat.owner;
     file.state.created = candidate.stat.created;
     // The first bytes of an empty file may have arrived after its head was read.
     file.state.size = if candidate.head.is_empty() { 0 } else { size };

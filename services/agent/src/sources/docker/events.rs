@@ -22,7 +22,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 
 use super::api::{Api, ApiError};
 use super::container::{Container, Inspection};
-use super::follow::{OpenLog, logs_path, report_removed};
+use super::follow::{END_TIME, OpenLog, logs_path, report_removed};
 use super::settings::DockerSettings;
 use crate::intake::Job;
 
@@ -35,8 +35,8 @@ const POLL_PAUSE: Duration = Duration::from_millis(20);
 const POLL_TIME: Duration = Duration::from_secs(2);
 /// Longer than a start. Podman only answers with the first line, which may never come.
 const OPEN_TIME: Duration = Duration::from_secs(10);
-/// The response for a container that does not run ends at once.
-const END_TIME: Duration = Duration::from_secs(1);
+/// A response that stays open for this long has followed a run. Docker needs several times as long to end one.
+const RUN_TIME: Duration = Duration::from_millis(10);
 /// Each has a task and a connection. Further containers wait for a list.
 const MAX_NEWCOMERS: usize = 256;
 /// An event has the labels of its container.
@@ -201,10 +201,15 @@ impl Events {
                 has_started = has_started_by(deadline, started).await.filter(|has_started| *has_started)?;
             }
             let mut body = timeout(OPEN_TIME, self.api.open(&logs_path(id, true, 0))).await.ok()?.ok()?;
+            let answered = Instant::now();
             match timeout(END_TIME, body.frame()).await {
                 Ok(Some(Ok(frame))) => return Some((frame.into_data().unwrap_or_default(), body)),
                 Err(_) => return Some((Bytes::new(), body)),
                 Ok(_) if has_started => return None,
+                // It was asked for before the start, and was open during the whole run.
+                Ok(None) if *started.borrow() && answered.elapsed() >= RUN_TIME => {
+                    return Some((Bytes::new(), body));
+                }
                 Ok(_) => {}
             }
         }

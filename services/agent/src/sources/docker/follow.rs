@@ -27,6 +27,8 @@ const MAX_PAUSE: Duration = Duration::from_secs(15);
 /// A stuck request looks like a quiet container, so both are asked again. Not more often, because the daemon searches
 /// the whole log for the start.
 const MAX_SILENCE: Duration = Duration::from_mins(10);
+/// The response for a container that does not run ends at once.
+pub(super) const END_TIME: Duration = Duration::from_secs(1);
 
 const ENTRIES: Spec<0> = Spec {
     name: "promtail_docker_target_entries_total",
@@ -67,7 +69,7 @@ pub(super) struct Follower {
 
 /// A response with the lines of a container.
 pub(super) struct OpenLog {
-    /// The bytes that were taken from the body.
+    /// The bytes that were taken from the body. Empty if the container was followed, but silent so far.
     pub(super) first: Bytes,
     pub(super) body: Incoming,
     pub(super) has_terminal: bool,
@@ -99,6 +101,8 @@ impl Follower {
         let mut is_read = !self.is_expected;
         loop {
             let before = assembler.cursor();
+            let asked = Instant::now();
+            let was_silent = log.as_ref().is_some_and(|log| log.first.is_empty());
             let outcome = match log.take() {
                 Some(log) => self.read_log(log, true, &mut assembler).await,
                 None => self.read_run(saved.is_some(), &mut started_at, &mut assembler).await,
@@ -108,7 +112,10 @@ impl Follower {
             }
             match outcome {
                 // Docker may end the response for a very short run before its first line.
-                Ok(true) => is_read = assembler.cursor() != Cursor::parse(""),
+                Ok(true) => {
+                    is_read =
+                        was_silent || asked.elapsed() >= END_TIME || assembler.cursor() != Cursor::parse("");
+                }
                 Ok(false) => break,
                 Err(ReadError::Api(ApiError::NotFound | ApiError::Removed)) => {
                     if !is_read {

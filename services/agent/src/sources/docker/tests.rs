@@ -371,6 +371,20 @@ async fn a_container_that_is_removed_before_the_next_list_is_read_or_reported() 
 }
 
 #[tokio::test]
+async fn a_container_that_was_followed_and_printed_nothing_is_not_reported() {
+    let (harness, daemon) = connect("[]").await;
+    change(&daemon, "silent", true, &[]);
+    let is_running = |harness: &Harness| harness.target(TargetKind::Docker)?.details.get("running").cloned();
+    harness.poll(is_running).await;
+    tokio::time::pause();
+    tokio::time::advance(std::time::Duration::from_secs(2)).await;
+    tokio::time::resume();
+    daemon.send_modify(|host| host.containers.clear());
+    harness.poll(|harness| is_running(harness).is_none_or(|running| running == "false").then_some(())).await;
+    assert_eq!(harness.metric("vanished"), 0);
+}
+
+#[tokio::test]
 async fn a_request_without_an_answer_is_repeated() {
     let (harness, daemon) = connect("[]").await;
     daemon.send_modify(|host| host.is_stuck = true);
