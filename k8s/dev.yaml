@@ -730,7 +730,7 @@ spec:
         livenessProbe:
           failureThreshold: 6
           httpGet:
-            path: /services
+            path: /ready?alive
             port: http-metrics
             scheme: HTTP
           periodSeconds: 20
@@ -855,7 +855,7 @@ spec:
         livenessProbe:
           failureThreshold: 6
           httpGet:
-            path: /services
+            path: /ready?alive
             port: http-metrics
             scheme: HTTP
           periodSeconds: 20
@@ -979,7 +979,7 @@ spec:
         livenessProbe:
           failureThreshold: 6
           httpGet:
-            path: /services
+            path: /ready?alive
             port: http-metrics
             scheme: HTTP
           periodSeconds: 20
@@ -1103,7 +1103,7 @@ spec:
         livenessProbe:
           failureThreshold: 6
           httpGet:
-            path: /services
+            path: /ready?alive
             port: http-metrics
             scheme: HTTP
           periodSeconds: 20
@@ -1227,7 +1227,7 @@ spec:
         livenessProbe:
           failureThreshold: 6
           httpGet:
-            path: /services
+            path: /ready?alive
             port: http-metrics
             scheme: HTTP
           periodSeconds: 20
@@ -1364,7 +1364,7 @@ spec:
         livenessProbe:
           failureThreshold: 6
           httpGet:
-            path: /services
+            path: /ready?alive
             port: http-metrics
             scheme: HTTP
           periodSeconds: 20
@@ -1493,7 +1493,7 @@ spec:
         livenessProbe:
           failureThreshold: 6
           httpGet:
-            path: /services
+            path: /ready?alive
             port: http-metrics
             scheme: HTTP
           periodSeconds: 20

@@ -144,9 +144,9 @@ containers:
       httpGet: { path: /ready, port: http-metrics, scheme: {{ $scheme }} }
       periodSeconds: 5
       failureThreshold: 2
-    {{- /* /ready fails while the log is replayed. /services needs a key under access control, and older images lack ?alive. */}}
+    {{- /* /ready fails while the log is replayed. */}}
     livenessProbe:
-      httpGet: { path: {{ if include "larch.hasAccess" $root }}"/ready?alive"{{ else }}/services{{ end }}, port: http-metrics, scheme: {{ $scheme }} }
+      httpGet: { path: "/ready?alive", port: http-metrics, scheme: {{ $scheme }} }
       periodSeconds: 20
       timeoutSeconds: 5
       failureThreshold: 6

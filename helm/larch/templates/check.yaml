@@ -165,9 +165,7 @@
 {{- $role := get .metadata.labels "app.kubernetes.io/component" }}
 {{- $facts := .metadata.annotations | default dict }}
 
-{{- if eq $role "all" }}
-{{- fail (printf "\n\nThe StatefulSet %s is from an earlier chart, whose disks have other names. Rename them as CHANGELOG.md says under \"Upgrade the chart\"." .metadata.name) }}
-{{- else if and (ne $role "ruler") (ne .metadata.name (printf "%s-%s" $name $role)) }}
+{{- if and (ne $role "ruler") (ne .metadata.name (printf "%s-%s" $name $role)) }}
 {{- fail (printf "\n\nThese values replace the StatefulSet %s, which would strand its disks. Keep the names with fullnameOverride=%s. Only lines in a bucket can move to other names: upgrade with a bucket if there is none, then uninstall, and install with that bucket." .metadata.name (trimSuffix (print "-" $role) .metadata.name)) }}
 {{- end }}
 
@@ -180,9 +178,8 @@
 {{- else if and $old (ne $old $store) }}
 {{- fail (printf "\n\nThese values change the store from %s to %s. If the first has lines, nothing moves them: copy them with `larchctl restore`. After that, or if it was a mistake and never got a line, allow the change:\n\n  %s annotate statefulset %s larch/bucket-\n" $old ($store | default "the disk") $kubectl .metadata.name) }}
 {{- end }}
-{{- /* An earlier chart did not record the endpoint. */}}
 {{- $endpoint := get $new "larch/endpoint" }}
-{{- $oldEndpoint := dig "larch/endpoint" $endpoint $facts }}
+{{- $oldEndpoint := get $facts "larch/endpoint" }}
 {{- if and $old (ne $oldEndpoint $endpoint) }}
 {{- fail (printf "\n\nThese values change the endpoint of %s from %s to %s. If that is another server, nothing moves the lines: copy them with `larchctl restore`. After that, or if the same bucket only has a new address, allow the change:\n\n  %s annotate statefulset %s larch/bucket-\n" $old ($oldEndpoint | default "the default") ($endpoint | default "the default") $kubectl .metadata.name) }}
 {{- end }}
@@ -219,18 +216,12 @@
 {{- end }}
 {{- end }}
 
-{{- /* An earlier chart gave the disks of the mode single other names, and no pod would mount them. */}}
-{{- $disks := dict }}
 {{- $claims := dict }}
 {{- range (include "larch.existing" (list . "v1" "PersistentVolumeClaim") | fromJson).items }}
-{{- $_ := set $disks (get .metadata.labels "app.kubernetes.io/component") .metadata.name }}
 {{- if regexMatch "^data-.+-ingester-[0-9]+$" .metadata.name }}
 {{- $owner := regexReplaceAll "^data-(.+)-ingester-[0-9]+$" .metadata.name "${1}" }}
 {{- $_ := set $claims $owner (append (get $claims $owner | default list) .metadata.name) }}
 {{- end }}
-{{- end }}
-{{- if and $disks.all (or .Release.IsInstall (not $disks.ingester)) }}
-{{- fail (printf "\n\nThe disk %s is from an earlier chart, and Larch would start without its lines. Rename it as CHANGELOG.md says under \"Upgrade the chart\", or delete it if you do not need them." $disks.all) }}
 {{- end }}
 
 {{- /* `helm uninstall` keeps the disks, but only pods with the same names mount them. */}}

@@ -22,7 +22,7 @@ const WITHOUT_ACCESS: &[(&str, &str)] = &[
     ("config.yaml", "!access"),
     ("config.yaml", "!cluster_secret"),
     ("workloads.yaml", "!LARCH__ACCESS"),
-    ("workloads.yaml", "path: /services"),
+    ("workloads.yaml", "path: /ready?alive"),
     ("hooks.yaml", "!LARCH_TOKEN"),
     ("agent.yaml", "!bearer_token_file"),
     ("network.yaml", "!path: /larch pathType"),
@@ -44,7 +44,6 @@ const CASES: [Case; 12] = [
             ("config.yaml", "file: /etc/larch-access/access.yaml"),
             ("config.yaml", "previous_cluster_secret: bucket"),
             ("workloads.yaml", "key: cluster-secret"),
-            ("workloads.yaml", "path: /ready?alive"),
             // A single file would never be updated.
             ("workloads.yaml", "!subPath"),
             ("workloads.yaml", "!admin-key"),

@@ -69,9 +69,7 @@ fn test_versions(namespace: &Namespace, previous: &str, image: &str) -> Result<(
     let mut client = Client::connect(&namespace.name)?;
     let old_image = image_values(previous)?;
     client.during("versions: install the old one", Failures::Allowed, || {
-        // Without this limit, the chart writes no settings of SQL, which an older image would refuse.
-        let no_limit = "--set=roles.query-frontend.resources.limits=null";
-        namespace.install(&[DEV_VALUES, S3_VALUES, &old_image, no_limit])
+        namespace.install(&[DEV_VALUES, S3_VALUES, &old_image])
     })?;
     let pods = namespace.count_pods_with(previous)?;
     let expect_old = |count| {
