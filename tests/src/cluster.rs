@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs::OpenOptions;
 use std::io::Write;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 
 use larch_testkit::http::Client;
@@ -68,8 +68,6 @@ pub struct Cluster {
     ports: PortBlock,
     folder: TempDir,
     pub store: StoreServer,
-    /// Processes start from this file instead of the binary under test. It runs the roles of their target.
-    pub other_binary: Option<PathBuf>,
     /// The header `Authorization` with which the test waits for the processes, if access control is on.
     pub authorization: Option<String>,
 }
@@ -105,7 +103,6 @@ impl Cluster {
             ports: PortBlock::reserve(),
             folder: tempfile::tempdir().expect("a folder"),
             store: StoreServer::start(),
-            other_binary: None,
             authorization: None,
         };
         for (file, seeds) in [("larch.yaml", SEEDS), ("single.yaml", 0)] {
@@ -184,7 +181,7 @@ ingester: {{wal: {{disk_full_threshold: 0}}}}
     }
 
     fn command(&self, node: Node, number: usize, folder: &Path) -> Command {
-        let mut command = self.other_binary.as_ref().map_or_else(|| binary(node.binary), Command::new);
+        let mut command = binary(node.binary);
         command.current_dir(folder).env_clear().args([
             "-server.http-listen-address=127.0.0.1",
             "-server.grpc-listen-address=127.0.0.1",

@@ -69,7 +69,6 @@ cargo xtask COMMAND
           random SQL, store outages, hostile requests, and overlapping faults in network namespaces
             network          only the last one; it needs root, ip, nft and minio
             network --debug  the same with debug binaries and a light load
-            upgrade PATH     only a rolling upgrade from the older larch at PATH; also with --debug
   fuzz [TARGET]
           run one coverage-guided fuzz target, or all; it needs cargo-fuzz and a C++ compiler
             --seconds N      for each target, not 300

@@ -32,9 +32,7 @@ pub(crate) fn run(root: &Path, arguments: &[String]) -> Result<bool, Failure> {
         [] => all(root),
         ["network"] => network(root, false),
         ["network", "--debug"] => network(root, true),
-        ["upgrade", old] => upgrade(root, "--release", old),
-        ["upgrade", old, "--debug"] => upgrade(root, "--profile=dev", old),
-        _ => Err(Failure::new("usage: cargo xtask soak [network [--debug] | upgrade OLD_BINARY [--debug]]")),
+        _ => Err(Failure::new("usage: cargo xtask soak [network [--debug]]")),
     }
 }
 
@@ -135,14 +133,6 @@ fn network(root: &Path, is_debug: bool) -> Result<bool, Failure> {
     #[expect(clippy::disallowed_methods, reason = "the environment chooses the duration of a test")]
     let chosen = std::env::var_os(variable);
     test.args(["--", "--nocapture"]).env(variable, chosen.unwrap_or_else(|| seconds.into()));
-    passes(test)
-}
-
-/// Upgrades a cluster under load from an older `larch`, one process at a time.
-fn upgrade(root: &Path, profile: &str, old: &str) -> Result<bool, Failure> {
-    let old = std::fs::canonicalize(old).map_err(|error| Failure::because(format!("find {old}"), error))?;
-    let mut test = end_to_end(root, profile, "cluster::upgrade::");
-    test.env("LARCH_SOAK_OLD_BINARY", old);
     passes(test)
 }
 

@@ -62,7 +62,7 @@ pub(crate) fn requirement(route: &str, method: &Method) -> Option<Requirement> {
         "/metrics" | "/services" | "/memberlist" | "/cluster/usage" | "/compactor/status" => {
             (Need::Cluster(Monitor), Effect::Read)
         }
-        // The chart's hook calls this from another pod, also that of an older release. It stops nothing and loses no row.
+        // The chart's hook calls this from another pod. It stops nothing and loses no row.
         "/ingester/prepare_shutdown" if method == Method::POST => (Need::Cluster(Admin), Effect::Change),
         _ if STATE_ROUTES.contains(&route) && reads => (Need::Cluster(Monitor), Effect::Read),
         _ if STATE_ROUTES.contains(&route) => (Need::Cluster(Admin), Effect::Operation),

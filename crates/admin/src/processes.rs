@@ -40,7 +40,7 @@ pub(crate) fn list_processes(
                 services.retain(|service| service.kind != ServiceKind::Ingester);
                 let Some(service) = services.iter().max_by_key(|service| service.state) else { continue };
                 let mut entry = entry_of(service);
-                // An older version runs, but answers that it does not know the call.
+                // A process that answers with another error is alive.
                 if answer
                     .as_ref()
                     .is_err_and(|error| matches!(error.kind(), ErrorKind::Unavailable | ErrorKind::Timeout))

@@ -136,7 +136,7 @@ impl<'a> ChunkReader<'a> {
     /// Fails unless the pages for [`ChunkReader::sample_rows`] were fetched.
     pub(crate) fn require_pages(&self, decoder: &mut Decoder) -> Result<(), ReadFailure> {
         self.uses.decode(self.chunk, Some(&[]), decoder)?;
-        self.lengths(decoder)?;
+        self.lengths()?;
         Ok(self.chunk.require(|column: Column| self.plan.reads_line && column.is_of_lines())?)
     }
 
@@ -189,7 +189,7 @@ impl<'a> ChunkReader<'a> {
     ) -> Result<DecodedRows<'l>, ReadFailure> {
         Ok(DecodedRows {
             lines: if self.plan.reads_line { Some(self.chunk.pick_lines(rows, decoder)?) } else { None },
-            lengths: self.lengths(decoder)?,
+            lengths: self.lengths()?,
             metadata: RowsMetadata::of(columns, rows),
             stamps: if identities.is_empty() { None } else { Some(self.chunk.stamps(decoder)?) },
             identities,
@@ -197,9 +197,9 @@ impl<'a> ChunkReader<'a> {
         })
     }
 
-    fn lengths(&self, decoder: &mut Decoder) -> Result<Option<&'a [u32]>, ReadFailure> {
+    fn lengths(&self) -> Result<Option<&'a [u32]>, ReadFailure> {
         let is_needed = self.plan.accumulation == Accumulation::LineBytes && !self.plan.reads_line;
-        Ok(if is_needed { Some(self.chunk.lengths(decoder)?) } else { None })
+        Ok(if is_needed { Some(self.chunk.lengths()?) } else { None })
     }
 
     /// Adds the samples of rows. If the metadata is partial, rows with an error are skipped, and their

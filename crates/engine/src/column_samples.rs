@@ -76,7 +76,7 @@ impl<'c> ChunkReader<'c> {
             outcomes: codes.unwrap_or_else(|| vec![0; runs.len()]),
             samples: Vec::new(),
             own_values: std::mem::take(&mut all.samples),
-            lengths: if counts_bytes { Some(self.chunk.lengths(decoder)?) } else { None },
+            lengths: if counts_bytes { Some(self.chunk.lengths()?) } else { None },
             remaining: Vec::new(),
             listed,
             runs,

@@ -33,20 +33,12 @@ impl ColumnSet {
     pub const ROWS: Self = Self { lengths: false, stamps: false, ..Self::ALL };
 
     pub fn pages(self, directory: &ChunkDirectory<'_>) -> Vec<PageRef> {
-        let wanted = Self { lines: self.needs_lines(directory), ..self };
-        directory.all_pages().filter(|page| wanted.has(page.column)).collect()
+        directory.all_pages().filter(|page| self.has(page.column)).collect()
     }
 
     /// Whether the pages are a small part of the chunk.
-    pub fn is_light(self, directory: &ChunkDirectory<'_>) -> bool {
-        let has_lines =
-            self.needs_lines(directory) && directory.all_pages().any(|page| page.column == Column::Lines);
-        self.metadata != u64::MAX && !self.wide && !has_lines
-    }
-
-    /// Older segments have no lengths.
-    fn needs_lines(self, directory: &ChunkDirectory<'_>) -> bool {
-        self.lines || (self.lengths && directory.all_pages().all(|page| page.column != Column::Lengths))
+    pub const fn is_light(self) -> bool {
+        self.metadata != u64::MAX && !self.wide
     }
 
     /// The bit of a column in [`ColumnSet::metadata`].
@@ -65,7 +57,7 @@ impl ColumnSet {
             Column::Shapes => self.metadata != 0 || self.metadata_names,
             Column::MetadataRest | Column::Metadata(_) => self.metadata & Self::metadata_bit(column) != 0,
             Column::Levels => self.levels,
-            Column::Lines | Column::Head | Column::Narrow => self.lines,
+            Column::Head | Column::Narrow => self.lines,
             Column::Wide => self.wide,
             Column::Lengths => self.lengths,
             Column::Stamps => self.stamps,

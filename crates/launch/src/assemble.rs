@@ -29,7 +29,6 @@ use crate::overrides::OverridesModule;
 use crate::program::Program;
 use crate::secret::Secrets;
 use crate::segment_cache::SegmentCache;
-use crate::segment_version::{VersionGate, first_write_version};
 use crate::store_change::StoreCheck;
 use crate::store_match::StoreMatch;
 use crate::version;
@@ -77,7 +76,6 @@ pub(crate) fn assemble(
         usage: UsageMeter::default(),
         open_dir: open_on_disk(),
         segments: Segments::new(catalog.clone(), &settings.chunk_store, metrics),
-        write_version: first_write_version(&settings),
         catalog,
         deletes: Deletes::new(store.clone(), env.clone()),
         store,
@@ -102,9 +100,6 @@ pub(crate) fn assemble(
     process.add(forwarder.clone());
     // Gossip starts before the roles, so that they know the cluster.
     add_gossip(&process, program, &host, place.gossip);
-    if let Some(gate) = VersionGate::new(&host, &program.role_names()) {
-        process.add(Arc::new(gate));
-    }
     process.add(Arc::new(overrides));
     for module in roles.modules {
         process.add(module);
@@ -252,7 +247,6 @@ fn operational_pages(
         limits: host.limits.clone(),
         published: settings.top.tenant_limits_allow_publish.clone(),
     };
-    Secrets::declare(&host.metrics);
     let rings = RingPages::new(host);
     admin
         .routes()

@@ -11,7 +11,6 @@ use larch_membership::{Gossip, GossipOptions, MemberState, Members, ProcessInfo,
 use larch_role::Host;
 use larch_rpc::{ClusterTransport, LocalTransport, Transport};
 use larch_runtime::{ClientCertificates, Env, Module, Scope, StartError};
-use larch_segment::FormatVersion;
 use larch_settings::SharedSettings;
 use larch_store::{Backend, Note};
 use larch_types::{Address, NodeId};
@@ -59,9 +58,7 @@ pub(crate) fn find_place(
         zone: ring.instance_availability_zone.clone(),
         version: version::VERSION.to_owned(),
         started: env.clock.now(),
-        is_keyless: false,
         store: store.unwrap_or_default(),
-        segment_version: FormatVersion::NEWEST.number(),
     };
     if !settings.has_cluster() {
         let here = address(name_alone(settings))?;

@@ -37,7 +37,6 @@ mod program;
 mod run;
 mod secret;
 mod segment_cache;
-mod segment_version;
 mod store_change;
 mod store_match;
 mod targets;

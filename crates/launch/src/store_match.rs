@@ -5,7 +5,7 @@
 //!
 //! | location of an ingester | reaction |
 //! |---|---|
-//! | the same, or none as in older versions | none, so an outage or a restored bucket changes nothing |
+//! | the same, or none because its store is in memory | none, so an outage or a restored bucket changes nothing |
 //! | another, but the own store has the ingester's registration | none: it is another address of the store, or a copy |
 //! | any other | holds the store, so that queries and `/ready` fail |
 //!

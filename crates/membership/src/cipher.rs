@@ -7,7 +7,7 @@
 //! Each datagram has its own key, derived from the secret and the salt by HKDF. So no nonce can repeat, and processes
 //! need not agree on anything but the secret.
 
-use larch_runtime::Keys;
+use larch_runtime::Keyring;
 use larch_types::Secret;
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
 use ring::hkdf::{HKDF_SHA256, Salt};
@@ -17,8 +17,8 @@ const MAGIC: &[u8; 3] = b"LS1";
 const SALT_BYTES: usize = 32;
 const PURPOSE: &[&[u8]] = &[b"larch gossip"];
 
-/// Encrypts and checks datagrams with one secret. Without a secret, they are sent as they are.
-#[derive(Debug, Clone, Default)]
+/// Encrypts and checks datagrams with one secret.
+#[derive(Debug, Clone)]
 pub(crate) struct Cipher {
     secret: Secret,
 }
@@ -26,7 +26,7 @@ pub(crate) struct Cipher {
 /// Why a datagram was refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Refusal {
-    #[error("it is not encrypted: its sender is no member, or runs a version without a default secret")]
+    #[error("it is not encrypted: its sender is no member")]
     Plain,
     #[error(
         "it has another secret: give all processes the same memberlist.cluster_secret, or else the same bucket"
@@ -35,11 +35,8 @@ pub(crate) enum Refusal {
 }
 
 /// The ciphers that a process uses and accepts, the preferred one first.
-pub(crate) fn ciphers(keys: &Keys) -> Vec<Cipher> {
-    let mut ciphers: Vec<Cipher> =
-        keys.keys.iter().map(|key| Cipher { secret: key.secret().clone() }).collect();
-    ciphers.extend(keys.allows_plain_gossip.then(Cipher::default));
-    ciphers
+pub(crate) fn ciphers(keyring: &Keyring) -> Vec<Cipher> {
+    keyring.keys().iter().map(|key| Cipher { secret: key.secret().clone() }).collect()
 }
 
 /// Returns the message in a datagram, and the cipher that it had.
@@ -51,9 +48,6 @@ pub(crate) fn decrypt(ciphers: Vec<Cipher>, datagram: &[u8]) -> Result<(Vec<u8>,
 impl Cipher {
     /// `random` must not repeat.
     pub(crate) fn encrypt(&self, mut message: Vec<u8>, random: [u8; SALT_BYTES]) -> Vec<u8> {
-        if self.secret.is_empty() {
-            return message;
-        }
         let mut datagram = Vec::with_capacity(MAGIC.len() + SALT_BYTES + message.len() + 16);
         datagram.extend(MAGIC);
         datagram.extend(random);
@@ -67,9 +61,6 @@ impl Cipher {
     }
 
     fn decrypt(&self, datagram: &[u8]) -> Option<Vec<u8>> {
-        if self.secret.is_empty() {
-            return (!datagram.starts_with(MAGIC)).then(|| datagram.to_vec());
-        }
         let (salt, message) = datagram.strip_prefix(MAGIC)?.split_at_checked(SALT_BYTES)?;
         let mut message = message.to_vec();
         let length = self.key(salt)?.open_in_place(nonce(), Aad::empty(), &mut message).ok()?.len();
@@ -104,11 +95,9 @@ mod tests {
     fn only_a_shared_secret_opens_a_datagram() {
         for (sender, receiver, want) in [
             ("a", &["a"][..], Ok("a")),
-            ("a", &["b", "a", ""], Ok("a")),
-            ("", &["a", ""], Ok("")),
-            ("a", &["b", ""], Err(Refusal::OtherSecret)),
-            ("", &["a"], Err(Refusal::Plain)),
-            ("", &[], Err(Refusal::Plain)),
+            ("a", &["b", "a"], Ok("a")),
+            ("a", &["b"], Err(Refusal::OtherSecret)),
+            ("a", &[], Err(Refusal::OtherSecret)),
         ] {
             let datagram = with(sender).encrypt(b"hello".to_vec(), SALT);
             let decrypted = decrypt(receiver.iter().copied().map(with).collect(), &datagram);
@@ -118,6 +107,13 @@ mod tests {
                 want,
                 "{sender} {receiver:?}"
             );
+        }
+    }
+
+    #[test]
+    fn plain_datagrams_are_refused() {
+        for ciphers in [vec![], vec![with("a")]] {
+            assert_eq!(decrypt(ciphers, b"hello").unwrap_err(), Refusal::Plain);
         }
     }
 

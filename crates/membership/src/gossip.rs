@@ -295,7 +295,7 @@ impl Exchange {
                 }
             }
             let now = self.shared.env.clock.monotonic();
-            if self.shared.transport.is_none() && self.shared.members.keyring().get().keys.is_empty() {
+            if self.shared.transport.is_none() && self.shared.members.keyring().keys().is_empty() {
                 self.shared.search.miss(now);
             }
             let members = self.table.members(now);

@@ -39,4 +39,4 @@ pub use fuzz::{fuzz_gossip, gossip_examples};
 pub use gossip::{Gossip, GossipOptions};
 pub use member::{Heartbeat, Member, MemberState, ProcessInfo, ServiceKind};
 pub use members::{Members, View};
-pub use settings::{BUCKET_SECRET, MemberlistSettings, NO_SECRET};
+pub use settings::{BUCKET_SECRET, MemberlistSettings};

@@ -95,12 +95,8 @@ pub struct ProcessInfo {
     /// Version of Larch.
     pub version: String,
     pub started: Timestamp,
-    /// Whether its version cannot protect calls with the secret of the cluster.
-    pub is_keyless: bool,
-    /// Location of its object store, such as `s3://minio:9000/logs`. Empty if it is in memory, and in older versions.
+    /// Location of its object store, such as `s3://minio:9000/logs`. Empty if it is in memory.
     pub store: String,
-    /// The newest segment format that it reads. 0 in older versions, which read format 1.
-    pub segment_version: u16,
 }
 
 /// The latest sign of life of a process.

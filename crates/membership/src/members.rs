@@ -32,16 +32,6 @@ impl View {
         self.of(kind).filter(|member| member.state != MemberState::Unhealthy)
     }
 
-    /// A live member whose version cannot protect calls with the secret of the cluster.
-    pub fn keyless(&self) -> Option<&Member> {
-        self.members.iter().find(|member| member.process.is_keyless && member.state != MemberState::Unhealthy)
-    }
-
-    /// A member in any state that does not announce this segment format or a newer one.
-    pub fn unable_to_read(&self, segment_version: u16) -> Option<&Member> {
-        self.members.iter().find(|member| member.process.segment_version < segment_version)
-    }
-
     pub fn find(&self, kind: ServiceKind, node: NodeId) -> Option<&Member> {
         self.of(kind).find(|member| member.node == node)
     }
@@ -162,7 +152,6 @@ impl Members {
         });
         members.retain(|member| !known.forgotten.contains(&member.node));
         let view = View { members };
-        self.0.keyring.change(|keys| keys.has_keyless_member = view.keyless().is_some());
         // Subscribers wake up only if something has changed.
         if *self.view() != view {
             self.0.view.modify(|current| *current = Arc::new(view));

@@ -1,15 +1,13 @@
 //! The keys and values that a process publishes about itself.
 //!
 //! ```text
-//! process     {"name":"node-1","http":"10.0.0.7:3100","zone":"a","version":"0.1.0","started":"…","keys":true,
-//!              "store":"s3://logs","segments":2}
+//! process     {"name":"node-1","http":"10.0.0.7:3100","zone":"a","version":"0.1.0","started":"…","store":"s3://logs"}
 //! phase       ACTIVE
 //! load        215
 //! ingester    01KD… 10.0.0.7:9095 ACTIVE
 //! ```
 //!
-//! Values are short, because all of them must fit into few datagrams. Unknown keys are ignored, so that versions can
-//! add some.
+//! Values are short, because all of them must fit into few datagrams. Unknown keys are ignored.
 
 use std::sync::Arc;
 
@@ -46,17 +44,14 @@ impl ProcessPhase {
     }
 }
 
-#[derive(Debug, Default, Serialize, Deserialize)]
-#[serde(default)]
+#[derive(Debug, Serialize, Deserialize)]
 struct ProcessRecord {
     name: String,
     http: String,
     zone: String,
     version: String,
     started: String,
-    keys: bool,
     store: String,
-    segments: u16,
 }
 
 /// The state of another process.
@@ -78,9 +73,7 @@ pub(crate) fn encode(
         zone: process.zone.clone(),
         version: process.version.clone(),
         started: process.started.to_string(),
-        keys: !process.is_keyless,
         store: process.store.clone(),
-        segments: process.segment_version,
     };
     // A struct of strings can always be serialized.
     let record = serde_json::to_string(&record).unwrap_or_default();
@@ -103,9 +96,7 @@ pub(crate) fn decode<'a>(get: impl Fn(&str) -> Option<&'a str>) -> Option<Record
         zone: record.zone,
         version: record.version,
         started: record.started.parse().unwrap_or(Timestamp::EPOCH),
-        is_keyless: !record.keys,
         store: record.store,
-        segment_version: record.segments,
     });
     let members = ServiceKind::ALL
         .into_iter()
@@ -147,9 +138,7 @@ mod tests {
             zone: "zone \"a\"".to_owned(),
             version: "0.1.0".to_owned(),
             started: Timestamp::from_secs(1_790_000_000),
-            is_keyless: false,
             store: "s3://logs".to_owned(),
-            segment_version: 2,
         };
         let member = |kind, node| Member {
             kind,
@@ -194,7 +183,7 @@ mod tests {
             ("ruler", "00000000000000000000000008 10.0.0.7:1 BUSY", Some(1)),
             ("phase", "SLEEPING", None),
             ("process", "{", None),
-            ("process", "{}", Some(2)),
+            ("process", "{}", None),
             ("future", "anything", Some(2)),
         ] {
             let mut pairs = good.clone();

@@ -25,7 +25,7 @@ pub struct MemberlistSettings {
     pub cluster_label: String,
     /// Authenticates and encrypts everything between processes. Empty uses a secret that they create in the bucket.
     pub cluster_secret: Secret,
-    /// A second secret that is accepted during a rotation. `bucket` is the one in the bucket, and `none` is no secret.
+    /// A second secret that is accepted during a rotation. `bucket` is the one in the bucket.
     pub previous_cluster_secret: Secret,
     /// DNS or URI names of the client certificates that make a member on the gRPC port. Empty accepts every certificate
     /// of its CA, but none with `access.file`; members then use the secret.
@@ -55,8 +55,6 @@ impl Default for MemberlistSettings {
 
 /// Value of `previous_cluster_secret` that stands for the secret in the bucket.
 pub const BUCKET_SECRET: &str = "bucket";
-/// Value of `previous_cluster_secret` that lets processes without a secret join.
-pub const NO_SECRET: &str = "none";
 
 impl Section for MemberlistSettings {
     fn check(&self) -> Result<(), InvalidSetting> {
@@ -69,9 +67,9 @@ impl Section for MemberlistSettings {
             ensure(addr.parse::<IpAddr>().is_ok(), "bind_addr", text)?;
         }
         ensure(
-            ![BUCKET_SECRET, NO_SECRET].contains(&self.cluster_secret.reveal()),
+            self.cluster_secret.reveal() != BUCKET_SECRET,
             "cluster_secret",
-            "only previous_cluster_secret can be `bucket` or `none`; leave it empty for the secret in the bucket",
+            "only previous_cluster_secret can be `bucket`; leave it empty for the secret in the bucket",
         )?;
         for (key, secret) in [
             ("cluster_secret", &self.cluster_secret),
@@ -79,12 +77,10 @@ impl Section for MemberlistSettings {
         ] {
             let text = secret.reveal();
             ensure(!text.starts_with("${"), key, "names a variable: start with -config.expand-env")?;
-            let is_word = |word: &&str| text != *word && text.eq_ignore_ascii_case(word);
-            ensure(
-                ![BUCKET_SECRET, NO_SECRET].iter().any(is_word),
-                key,
-                "write `bucket` and `none` in lower case",
-            )?;
+            // These words would otherwise become secrets that anybody can guess.
+            let is_misspelled = text != BUCKET_SECRET && text.eq_ignore_ascii_case(BUCKET_SECRET);
+            ensure(!is_misspelled, key, "write `bucket` in lower case")?;
+            ensure(!text.eq_ignore_ascii_case("none"), key, "`none` is no secret: leave the setting empty")?;
         }
         ensure(self.gossip_interval > Span::ZERO, "gossip_interval", "must be above 0")?;
         ensure(!self.tls_enabled, "tls_enabled", "gossip uses UDP and is always encrypted; set it to false")
@@ -135,6 +131,10 @@ mod tests {
             (
                 r#"{"cluster_secret": "${S}"}"#,
                 "cluster_secret: names a variable: start with -config.expand-env",
+            ),
+            (
+                r#"{"previous_cluster_secret": "none"}"#,
+                "previous_cluster_secret: `none` is no secret: leave the setting empty",
             ),
             (r#"{"gossip_interval": "0s"}"#, "gossip_interval: must be above 0"),
             (

@@ -73,7 +73,7 @@ impl Socket for EncryptedSocket {
     async fn send(&mut self, to: SocketAddr, message: ChitchatMessage) -> anyhow::Result<()> {
         let Shared { socket, keyring, env, .. } = &*self.shared;
         let ciphers = match (&message, &self.last_accepted) {
-            (ChitchatMessage::Syn { .. }, _) | (_, None) => ciphers(&keyring.get()),
+            (ChitchatMessage::Syn { .. }, _) | (_, None) => ciphers(keyring),
             (_, Some(cipher)) => vec![cipher.clone()],
         };
         for cipher in ciphers {
@@ -91,7 +91,7 @@ impl Socket for EncryptedSocket {
         loop {
             let (length, from) = self.shared.socket.recv_from(&mut self.buffer).await?;
             let shared = &*self.shared;
-            match decrypt(ciphers(&shared.keyring.get()), &self.buffer[..length]) {
+            match decrypt(ciphers(&shared.keyring), &self.buffer[..length]) {
                 Ok((plain, cipher)) => {
                     if let Some(message) = shared.gate.admit(&plain, |why| shared.report(from, why)).await {
                         self.last_accepted = Some(cipher);

@@ -11,7 +11,7 @@
 //!
 //! ```
 //! use larch_merge::{MergeInput, merge};
-//! use larch_segment::{Effort, FormatVersion, Provenance, Row, SegmentWriter};
+//! use larch_segment::{Effort, Provenance, Row, SegmentWriter};
 //! use larch_types::{NodeId, SegmentId, Timestamp};
 //!
 //! let provenance = |id| Provenance::fresh(SegmentId::from_u128(id), NodeId::from_u128(1));
@@ -27,7 +27,7 @@
 //! }
 //!
 //! let hidden = std::sync::Arc::new(larch_engine::HiddenRows::default());
-//! let output = merge(&inputs, &hidden, provenance(3), FormatVersion::NEWEST, &larch_logql::StopFlag::default())?;
+//! let output = merge(&inputs, &hidden, provenance(3), &larch_logql::StopFlag::default())?;
 //! assert_eq!((output.counts.written, output.counts.duplicates), (1, 1));
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
@@ -49,8 +49,8 @@ use bytes::Bytes;
 use larch_engine::{HiddenRows, RowHider};
 use larch_logql::{EvalError, MemoryPool, QueryBudget, StopFlag};
 use larch_segment::{
-    BuiltSegment, CopySource, Decoder, Effort, FormatVersion, OpenError, OrdinalSet, Provenance, ReadError,
-    Row, SegmentWriter, WriteError,
+    BuiltSegment, CopySource, Decoder, Effort, OpenError, OrdinalSet, Provenance, ReadError, Row,
+    SegmentWriter, WriteError,
 };
 use larch_types::{ByteSize, DeleteRequestId, ErrorKind, SegmentId, StreamId, Timestamp};
 
@@ -141,10 +141,9 @@ pub fn merge(
     inputs: &[MergeInput],
     hidden: &Arc<HiddenRows>,
     provenance: Provenance,
-    version: FormatVersion,
     stop: &StopFlag,
 ) -> Result<MergeOutput, MergeError> {
-    let writer = SegmentWriter::new(provenance, Effort::Merged).in_version(version);
+    let writer = SegmentWriter::new(provenance, Effort::Merged);
     let budget =
         QueryBudget::of_pool(FILTER_MEMORY, &MemoryPool::new(ByteSize::bytes(u64::MAX)), stop.clone());
     let mut hider = RowHider::new(Arc::clone(hidden)).within(&budget);
@@ -159,7 +158,7 @@ pub fn merge(
     let deleted: Vec<_> = hider.deleted_rows().filter(|(_, rows)| *rows > 0).collect();
     let streams = plan::list_streams(&open)?;
     let mut merge = Merge::new(&open, &streams, writer, stop);
-    for step in merge.schedule() {
+    for step in schedule::interleave(&streams, &mut merge.copied) {
         merge.check_stop()?;
         match step {
             Step::Rows { stream, spans } => merge.merge_spans(stream, spans)?,
@@ -210,8 +209,8 @@ impl<'a> Merge<'a> {
         let mut copied = plan::unchanged_chunks(inputs, streams);
         let mut sources = Vec::with_capacity(inputs.len());
         for (open, chunks) in inputs.iter().zip(&mut copied) {
-            let is_source = !chunks.is_empty() && writer.can_copy(&open.segment);
-            let source = if is_source { CopySource::new(&open.segment, &open.input.bytes) } else { None };
+            let source =
+                if chunks.is_empty() { None } else { CopySource::new(&open.segment, &open.input.bytes) };
             if source.is_none() {
                 *chunks = OrdinalSet::none(0);
             }
@@ -235,14 +234,6 @@ impl<'a> Merge<'a> {
             sum: RowSum::default(),
             originals: BTreeMap::new(),
             counts: RowCounts::default(),
-        }
-    }
-
-    fn schedule(&mut self) -> Vec<Step> {
-        if self.inputs.iter().any(|open| self.writer.can_copy(&open.segment)) {
-            schedule::interleave(self.streams, &mut self.copied)
-        } else {
-            schedule::stream_by_stream(self.streams)
         }
     }
 

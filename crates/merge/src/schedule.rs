@@ -25,11 +25,6 @@ pub(super) enum Step {
     Copy { chunk: InputChunk, streams: Vec<u32> },
 }
 
-/// One step for each stream, if the output must not interleave streams.
-pub(super) fn stream_by_stream(streams: &[PlannedStream]) -> Vec<Step> {
-    (0..).zip(streams).map(|(stream, planned)| Step::Rows { stream, spans: 0..planned.spans.len() }).collect()
-}
-
 /// Puts every span into exactly one step. It always continues with the first stream that does not wait, which keeps the
 /// chunks of a service together.
 ///

@@ -65,9 +65,7 @@ fn read(bytes: &Bytes) -> Rows {
 
 fn merged(inputs: &[MergeInput], hidden: HiddenRows) -> (Rows, RowCounts) {
     let ids = inputs.iter().map(|input| input.id).collect();
-    let merged =
-        merge(inputs, &Arc::new(hidden), provenance(99, ids), FormatVersion::NEWEST, &StopFlag::default())
-            .unwrap();
+    let merged = merge(inputs, &Arc::new(hidden), provenance(99, ids), &StopFlag::default()).unwrap();
     let rows = merged.segment.map_or_else(Rows::new, |built| {
         let bytes = Bytes::from(built.bytes);
         verify(&bytes).unwrap();
@@ -169,13 +167,7 @@ fn damage_names_the_input() {
         bytes[at] ^= 1;
         damaged.bytes = bytes.into();
         let inputs = [intact.clone(), damaged.clone()];
-        let merged = merge(
-            &inputs,
-            &Arc::default(),
-            provenance(9, Vec::new()),
-            FormatVersion::NEWEST,
-            &StopFlag::default(),
-        );
+        let merged = merge(&inputs, &Arc::default(), provenance(9, Vec::new()), &StopFlag::default());
         match merged {
             // A byte that only filters or histograms use.
             Ok(merged) => assert_eq!(merged.counts.written, rows.len() as u64, "byte {at}"),
@@ -194,7 +186,7 @@ fn a_merge_stops_when_nobody_waits() {
     let inputs = [build(1, &random_rows(&Random::from_seed(1), 20))];
     let stop = StopFlag::default();
     stop.set();
-    let stopped = merge(&inputs, &Arc::default(), provenance(9, Vec::new()), FormatVersion::NEWEST, &stop);
+    let stopped = merge(&inputs, &Arc::default(), provenance(9, Vec::new()), &stop);
     assert_eq!(stopped.unwrap_err(), MergeError::Stopped);
 }
 
@@ -229,14 +221,7 @@ fn add_rows(rows: &mut Rows, random: &Random, stream: usize, seconds: Range<i64>
 /// Merges the inputs, and checks the rows and the filter of the output.
 #[track_caller]
 fn check_merge(id: u128, inputs: &[MergeInput], hidden: HiddenRows, expected: &Rows) -> MergeInput {
-    let output = merge(
-        inputs,
-        &Arc::new(hidden),
-        provenance(id, Vec::new()),
-        FormatVersion::NEWEST,
-        &StopFlag::default(),
-    )
-    .unwrap();
+    let output = merge(inputs, &Arc::new(hidden), provenance(id, Vec::new()), &StopFlag::default()).unwrap();
     let bytes = Bytes::from(output.segment.unwrap().bytes);
     let segment = verify(&bytes).unwrap();
     assert!(read(&bytes) == *expected);
@@ -306,22 +291,8 @@ fn large_chunks_are_copied_unless_they_overlap() {
         let output = check_merge(99, &inputs, HiddenRows::default(), &all);
         let segment = verify(&output.bytes).unwrap();
         assert_eq!(segment.histograms().unwrap().streams_among(&OrdinalSet::all(2)).unwrap(), [0, 1]);
-        // Version 1 has neither copies nor chunks that cover the same streams.
-        let old = merge(
-            &[output],
-            &Arc::default(),
-            provenance(9, Vec::new()),
-            FormatVersion::V1,
-            &StopFlag::default(),
-        );
-        let old = Bytes::from(old.unwrap().segment.unwrap().bytes);
-        let segment = verify(&old).unwrap();
-        assert_eq!(segment.version(), FormatVersion::V1);
-        assert!(
-            segment.filter().is_some() && CopySource::new(&segment, &old).is_none(),
-            "the filter has version 1"
-        );
-        assert!(read(&old) == all);
+        // Its chunks cover the same streams, and it is an input of later merges.
+        check_merge(9, &[output], HiddenRows::default(), &all);
     }
 }
 
@@ -464,13 +435,7 @@ fn damage_is_never_copied() {
     };
     for page in segment.pages(0, Columns::ALL).iter().filter(|page| !page.range.is_empty()) {
         let inputs = damaged(page.range.start);
-        let merged = merge(
-            &inputs,
-            &Arc::default(),
-            provenance(9, Vec::new()),
-            FormatVersion::NEWEST,
-            &StopFlag::default(),
-        );
+        let merged = merge(&inputs, &Arc::default(), provenance(9, Vec::new()), &StopFlag::default());
         assert_eq!(merged.unwrap_err().damaged(), Some(intact.id), "{:?}", page.column);
     }
     // The pages of the filter end at the tail. The merge builds them again from the lines.

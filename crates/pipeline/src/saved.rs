@@ -15,7 +15,7 @@ use crate::stream::Stream;
 const VERSION: u8 = 1;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("the saved state of a pipeline is damaged, or from a newer version")]
+#[error("the saved state of a pipeline is damaged, or another build of Larch wrote it")]
 pub struct DamagedState;
 
 pub(crate) struct SavedStage {

@@ -76,8 +76,6 @@ impl From<AppendRequest> for wire::ingest::AppendRequest {
     fn from(request: AppendRequest) -> Self {
         Self {
             push_stamp: to_id(request.stamp.0),
-            // Earlier versions refuse a request without a replica set, although they never use it.
-            replica_sets: vec![wire::ingest::ReplicaSet { node_ids: vec![to_id(0)] }],
             levels: request.levels,
             streams: request.streams.into_iter().map(to_stream).collect(),
             is_import: request.is_import,
@@ -186,7 +184,7 @@ fn to_reason(reason: Option<RefusalReason>) -> wire::ingest::RefusalReason {
     }
 }
 
-/// Reasons that only a newer version knows become `None`.
+/// Unknown reasons become `None`.
 fn reason(reason: wire::ingest::RefusalReason) -> Option<RefusalReason> {
     match reason {
         wire::ingest::RefusalReason::Unspecified => None,

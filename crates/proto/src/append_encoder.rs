@@ -12,7 +12,7 @@ const VARINT: u8 = 0;
 const FIXED64: u8 = 1;
 const LENGTH_DELIMITED: u8 = 2;
 
-/// Size of a push stamp and of a node id.
+/// Size of a push stamp.
 const ID_BYTES: usize = size_of::<u128>();
 
 impl AppendRequest {
@@ -21,16 +21,13 @@ impl AppendRequest {
         let levels: usize = self.levels.iter().map(|level| field_len(level.len())).sum();
         let streams: usize = self.streams.iter().map(|stream| field_len(stream_len(stream))).sum();
         let import = if self.is_import { number_len(1) } else { 0 };
-        field_len(ID_BYTES) + field_len(field_len(ID_BYTES)) + levels + streams + import
+        field_len(ID_BYTES) + levels + streams + import
     }
 
     /// Appends the request as a `wire::ingest::AppendRequest`.
     pub fn encode(&self, out: &mut Vec<u8>) {
         let Self { stamp, levels, streams, is_import } = self;
         put_bytes(out, 1, &stamp.0.to_be_bytes());
-        // The replica set that earlier versions require.
-        put_head(out, 2, field_len(ID_BYTES));
-        put_bytes(out, 1, &[0; ID_BYTES]);
         for level in levels {
             put_head(out, 3, level.len());
             out.extend_from_slice(level.as_bytes());

@@ -16,7 +16,7 @@ impl From<Failure> for wire::types::Failure {
     }
 }
 
-/// Kinds that only a newer version knows become `Internal`.
+/// Unknown kinds become `Internal`.
 impl From<wire::types::Failure> for Failure {
     fn from(failure: wire::types::Failure) -> Self {
         Self { kind: ErrorKind::from_grpc(failure.status), text: failure.text }

@@ -79,8 +79,7 @@ pub use plan::{
     PlanRequest, PlanScope, PlanTarget, PlannedChunk, PlannedSegment,
 };
 pub use read::{
-    ChunkBatch, ChunkOffer, EstimateRequest, HistogramRequest, LabelsRequest, ReadBatch, ReadHead,
-    ReadRequest,
+    ChunkBatch, EstimateRequest, HistogramRequest, LabelsRequest, ReadBatch, ReadHead, ReadRequest,
 };
 pub use replica::{
     AdoptRequest, Attempt, AttemptId, AttemptSet, CompareRequest, CompareResponse, Comparison, LogProgress,

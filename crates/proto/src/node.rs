@@ -88,9 +88,7 @@ impl From<wire::ingest::StateRequest> for StateRequest {
 
 impl From<StateResponse> for wire::ingest::StateResponse {
     fn from(state: StateResponse) -> Self {
-        // Earlier versions require a role and a state. These numbers mean "ingester" and "active" to them.
-        let member = wire::ingest::Member { node_id: to_id(state.node.as_u128()), roles: vec![2], state: 2 };
-        Self { member: Some(member), disk_age_ns: state.disk_age.map(to_nanos) }
+        Self { node_id: to_id(state.node.as_u128()), disk_age_ns: state.disk_age.map(to_nanos) }
     }
 }
 
@@ -99,6 +97,6 @@ impl TryFrom<wire::ingest::StateResponse> for StateResponse {
 
     fn try_from(state: wire::ingest::StateResponse) -> Result<Self, InvalidMessage> {
         let disk_age = state.disk_age_ns.map(Duration::from_nanos);
-        Ok(Self { node: node_id("member.node_id", &state.member.unwrap_or_default().node_id)?, disk_age })
+        Ok(Self { node: node_id("node_id", &state.node_id)?, disk_age })
     }
 }

@@ -130,7 +130,6 @@ pub struct PlannedChunk {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PlannedSegment {
     pub entry: SegmentEntry,
-    pub format_version: u32,
     /// Canonical label texts of the selected streams. If the request names labels, streams may share a text that has only
     /// those.
     pub streams: Vec<String>,
@@ -293,8 +292,8 @@ fn to_chunk(chunk: PlannedChunk) -> wire::plan::PlannedChunk {
         id: to_id(rows.id.as_u128()),
         first_row: rows.first_row,
         rows: rows.rows,
-        first_ns: Some(rows.first.nanos()),
-        last_ns: Some(rows.last.nanos()),
+        first_ns: rows.first.nanos(),
+        last_ns: rows.last.nanos(),
         line_bytes: rows.line_bytes,
     };
     let to_page = |page: PageRange| wire::plan::PageRange {
@@ -334,20 +333,15 @@ fn chunk(
     }
     for (index, rows) in chunk.streams.into_iter().enumerate() {
         let invalid = |problem: &str| InvalidMessage::new(&format!("streams[{index}]"), problem);
-        let Some(text) = streams.get(rows.stream as usize) else {
+        if rows.stream as usize >= streams.len() {
             return Err(invalid(&format!("index {} in a list of {}", rows.stream, streams.len())));
-        };
-        // Older planners send no ids, and always all labels.
-        let id = if rows.id.is_empty() {
-            StreamId::of_canonical(text)
-        } else {
-            StreamId::from_u128(id("id", &rows.id)?)
-        };
+        }
+        let id = StreamId::from_u128(id("id", &rows.id)?);
         if rows.first_row.checked_add(rows.rows).is_none_or(|end| end > checked.rows) {
             return Err(invalid("rows exceed the chunk"));
         }
-        let first = rows.first_ns.map_or(checked.first, Timestamp::from_nanos);
-        let last = rows.last_ns.map_or(checked.last, Timestamp::from_nanos);
+        let first = Timestamp::from_nanos(rows.first_ns);
+        let last = Timestamp::from_nanos(rows.last_ns);
         let wire::plan::ChunkStream { stream, first_row, rows, line_bytes, .. } = rows;
         checked.streams.push(ChunkStream { stream, id, first_row, rows, first, last, line_bytes });
     }
@@ -364,7 +358,6 @@ impl From<PlannedSegment> for wire::plan::PlannedSegment {
     fn from(segment: PlannedSegment) -> Self {
         Self {
             entry: Some(segment.entry.into()),
-            format_version: segment.format_version,
             streams: segment.streams,
             chunks: segment.chunks.into_iter().map(to_chunk).collect(),
         }
@@ -385,6 +378,6 @@ impl TryFrom<wire::plan::PlannedSegment> for PlannedSegment {
             let one = chunk(one, &segment.streams, entry.object_bytes);
             chunks.push(one.map_err(|error| error.inside(&format!("chunks[{index}]")))?);
         }
-        Ok(Self { entry, format_version: segment.format_version, streams: segment.streams, chunks })
+        Ok(Self { entry, streams: segment.streams, chunks })
     }
 }

@@ -22,16 +22,9 @@ pub struct ReadRequest {
     /// limit.
     pub limit: u64,
     pub deletes_known: Vec<DeleteRequestId>,
-    /// Lets the node send encoded chunks instead of their rows. Use it only without a limit.
-    pub chunks: Option<ChunkOffer>,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ChunkOffer {
-    /// The newest segment format that the caller reads.
-    pub format_version: u32,
-    /// Limit on the pages of the whole response.
-    pub max_bytes: u64,
+    /// Lets the node send encoded chunks instead of their rows, with so many bytes of pages in the whole response. Use it
+    /// only without a limit.
+    pub max_chunk_bytes: u64,
 }
 
 /// A part of the response to a read. All chunks come before the first rows.
@@ -108,10 +101,7 @@ impl From<ReadRequest> for wire::ingest::ReadRequest {
             direction: to_direction(request.direction),
             limit: request.limit,
             deletes_known: to_delete_ids(&request.deletes_known),
-            chunks: request.chunks.map(|offer| wire::ingest::ChunkOffer {
-                format_version: offer.format_version,
-                max_bytes: offer.max_bytes,
-            }),
+            max_chunk_bytes: request.max_chunk_bytes,
         }
     }
 }
@@ -126,9 +116,7 @@ impl TryFrom<wire::ingest::ReadRequest> for ReadRequest {
             direction: direction("direction", request.direction)?,
             limit: request.limit,
             deletes_known: delete_ids("deletes_known", &request.deletes_known)?,
-            chunks: request
-                .chunks
-                .map(|offer| ChunkOffer { format_version: offer.format_version, max_bytes: offer.max_bytes }),
+            max_chunk_bytes: request.max_chunk_bytes,
         })
     }
 }

@@ -182,7 +182,7 @@ impl From<SegmentEntry> for wire::types::SegmentEntry {
             embedded: entry.embedded.map(Into::into),
             label_summaries: to_list(entry.label_summaries),
             deletes_applied: to_delete_ids(&entry.deletes_applied),
-            format_version: if entry.format_version == 1 { 0 } else { entry.format_version.into() },
+            format_version: entry.format_version.into(),
         }
     }
 }
@@ -212,7 +212,7 @@ impl TryFrom<wire::types::SegmentEntry> for SegmentEntry {
             embedded: optional("embedded", entry.embedded)?,
             label_summaries: list("label_summaries", entry.label_summaries)?,
             deletes_applied: delete_ids("deletes_applied", &entry.deletes_applied)?,
-            format_version: u16::try_from(entry.format_version.max(1))
+            format_version: u16::try_from(entry.format_version)
                 .map_err(|_| InvalidMessage::new("format_version", "exceeds 16 bits"))?,
         })
     }

@@ -35,7 +35,7 @@ pub struct TailStart {
     /// Last record before the first event.
     pub position: WalPosition,
     /// Identifies the process. A node that restarts on an older copy of its disk uses positions again.
-    pub process_start: Option<Timestamp>,
+    pub process_start: Timestamp,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -105,7 +105,7 @@ fn start(start: wire::ingest::TailStart) -> Result<TailStart, InvalidMessage> {
     Ok(TailStart {
         node: node_id("node_id", &start.node_id)?,
         position: WalPosition(start.wal_position),
-        process_start: start.process_start_ns.map(Timestamp::from_nanos),
+        process_start: Timestamp::from_nanos(start.process_start_ns),
     })
 }
 
@@ -113,7 +113,7 @@ fn to_start(start: TailStart) -> wire::ingest::TailStart {
     wire::ingest::TailStart {
         node_id: to_id(start.node.as_u128()),
         wal_position: start.position.0,
-        process_start_ns: start.process_start.map(Timestamp::nanos),
+        process_start_ns: start.process_start.nanos(),
     }
 }
 

@@ -98,22 +98,6 @@ fn small_responses_round_trip() {
     round_trip::<wire::ingest::StateRequest, _>(StateRequest);
 }
 
-/// Earlier versions check that the first replica set exists and has a valid id. Without it, they would refuse pushes
-/// during an upgrade, and skip log records after a rollback.
-#[test]
-fn pushes_have_the_replica_set_that_earlier_versions_require() {
-    let request = wire::ingest::AppendRequest::from(samples::append_request(&mut Random::new(&[])));
-    assert_eq!(request.replica_sets[0].node_ids, [Bytes::from_static(&[0; 16])]);
-}
-
-#[test]
-fn states_have_the_member_that_earlier_versions_require() {
-    let state = crate::StateResponse { node: larch_types::NodeId::from_u128(0), disk_age: None };
-    // Field 1 has the node, the role "ingester" in field 2, and the state "active" in field 6.
-    let want = [&[0x0a, 23, 0x0a, 16][..], &[0; 16], &[0x12, 1, 2, 0x30, 2]].concat();
-    assert_eq!(wire::ingest::StateResponse::from(state).encode_to_vec(), want);
-}
-
 /// Samples can be NaN, and NaN has several bit patterns.
 #[test]
 fn samples_keep_every_bit() {

@@ -11,7 +11,7 @@ use larch_rpc::{
 };
 use larch_runtime::{Env, StartError};
 use larch_settings::SharedSettings;
-use larch_store::{Catalog, Deletes, Segments, Store, WriteVersion};
+use larch_store::{Catalog, Deletes, Segments, Store};
 use larch_telemetry::Registry;
 use larch_types::Address;
 use larch_wal::Dir;
@@ -37,8 +37,6 @@ pub struct Host {
     pub deletes: Deletes,
     /// Reads stored segments. All roles share its caches.
     pub segments: Segments,
-    /// The format of new segments.
-    pub write_version: WriteVersion,
     /// Connects to services, in this process and in others.
     pub transport: Arc<dyn Transport>,
     /// Roles register their services here, so that `transport` finds them.

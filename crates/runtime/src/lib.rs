@@ -62,7 +62,7 @@ pub use server::{
 pub use settings::{ClientAuthType, ServerSettings, ServerTlsSettings, TlsVersion, client_tls_files};
 pub use signal::Signals;
 pub use tls::{
-    CertificateNames, ClientCertificates, ClientTls, ClusterKey, Keyring, Keys, MEMBER_PROTOCOL,
-    MemberConnector, Stream, TlsError,
+    CertificateNames, ClientCertificates, ClientTls, ClusterKey, Keyring, MEMBER_PROTOCOL, MemberConnector,
+    Stream, TlsError,
 };
 pub use watch::OrderedWatch;

@@ -93,14 +93,22 @@ pub enum OpenError {
     #[error("the tail starts earlier than the bytes that were read: read from byte {from}")]
     Short { from: u64 },
     #[error(
-        "segment format version {found} is not supported: this program reads versions {oldest} to {newest}"
+        "the segment has format version {found}, but this program reads only version {supported}: use the build of Larch \
+         that wrote it"
     )]
-    Version { found: u16, oldest: u16, newest: u16 },
-    #[error("segment requires section {section}, which this program does not support")]
+    Version { found: u16, supported: u16 },
+    #[error(
+        "the segment requires section {section}, which this program does not support: use the build of Larch that wrote it"
+    )]
     UnknownSection { section: u64 },
 }
 
 impl OpenError {
+    /// Whether another build of Larch wrote the segment. It may be intact, so nobody must replace or remove it.
+    pub const fn is_other_format(&self) -> bool {
+        matches!(self, Self::Version { .. } | Self::UnknownSection { .. })
+    }
+
     pub const fn kind(&self) -> ErrorKind {
         match self {
             Self::Corrupt(_) => ErrorKind::Corrupt,

@@ -4,7 +4,7 @@ use larch_types::{DeleteRequestId, NodeId, SegmentId, Timestamp};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::error::{Corrupt, OpenError, Section};
-use crate::format::{FormatVersion, MAGIC, OLDEST_VERSION, TRAILER_LEN, VERSION};
+use crate::format::{MAGIC, TRAILER_LEN, VERSION};
 use crate::wire::{Cursor, put_signed, put_varint};
 
 /// Origin of a segment, as stated by its writer.
@@ -70,7 +70,7 @@ impl Footer {
 
     /// Encodes footer and trailer. `end` is the length of the object so far; `tail` is the offset of the
     /// first section that every reader needs.
-    pub(crate) fn encode(&self, version: FormatVersion, tail: u64, end: u64) -> Vec<u8> {
+    pub(crate) fn encode(&self, tail: u64, end: u64) -> Vec<u8> {
         let mut out = Vec::new();
         let Provenance { id, uploader, inputs, siblings, applied_deletes } = &self.provenance;
         out.extend_from_slice(&id.as_u128().to_le_bytes());
@@ -91,7 +91,7 @@ impl Footer {
         }
         let footer_len = out.len() as u32;
         out.extend_from_slice(&footer_len.to_le_bytes());
-        out.extend_from_slice(&version.number().to_le_bytes());
+        out.extend_from_slice(&VERSION.to_le_bytes());
         out.extend_from_slice(&[0; 2]);
         out.extend_from_slice(&tail.to_le_bytes());
         out.extend_from_slice(&(end + u64::from(footer_len) + TRAILER_LEN as u64).to_le_bytes());
@@ -175,7 +175,6 @@ pub(crate) struct Trailer {
     pub(crate) footer_offset: u64,
     pub(crate) footer_len: usize,
     pub(crate) tail: u64,
-    pub(crate) version: FormatVersion,
     checksum: u64,
 }
 
@@ -194,12 +193,13 @@ impl Trailer {
         if cursor.rest() != MAGIC {
             return Err(corrupt("magic bytes do not match"));
         }
-        let unknown = OpenError::Version { found: version, oldest: OLDEST_VERSION, newest: VERSION };
-        let version = FormatVersion::from_number(version).ok_or(unknown)?;
+        if version != VERSION {
+            return Err(OpenError::Version { found: version, supported: VERSION });
+        }
         let footer_offset = object_len.checked_sub(TRAILER_LEN as u64 + u64::from(footer_len));
         match footer_offset {
             Some(footer_offset) if stated_len == object_len && tail <= footer_offset && zero == [0; 2] => {
-                Ok(Self { footer_offset, footer_len: footer_len as usize, tail, version, checksum })
+                Ok(Self { footer_offset, footer_len: footer_len as usize, tail, checksum })
             }
             _ => Err(corrupt("lengths do not match the object")),
         }

@@ -15,34 +15,13 @@ pub(crate) const HEADER: [u8; 8] = *b"LARCHSEG";
 /// Last bytes of a segment.
 pub(crate) const MAGIC: [u8; 8] = *b"GESHCRAL";
 
-/// The versions of the format that this program reads and writes.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum FormatVersion {
-    /// The lines of a chunk are one page.
-    V1 = 1,
-    /// Each field is a column.
-    V2 = 2,
+/// Version of the format. Segments of any other version are refused.
+pub const VERSION: u16 = 2;
+
+/// Version of the section with this code.
+pub(crate) const fn section_version(code: u64) -> u64 {
+    if matches!(code, section::FILTER | section::FILTER_PAGES) { 2 } else { 1 }
 }
-
-impl FormatVersion {
-    pub const NEWEST: Self = Self::V2;
-
-    pub const fn number(self) -> u16 {
-        self as u16
-    }
-
-    pub const fn from_number(number: u16) -> Option<Self> {
-        match number {
-            1 => Some(Self::V1),
-            2 => Some(Self::V2),
-            _ => None,
-        }
-    }
-}
-
-/// The numbers of the newest and the oldest version.
-pub const VERSION: u16 = FormatVersion::NEWEST.number();
-pub(crate) const OLDEST_VERSION: u16 = FormatVersion::V1.number();
 
 /// Trailer: footer length u32 · version u16 · zero u16 · tail offset u64 · object length u64 · checksum u64 ·
 /// magic. The checksum covers the footer and the trailer fields before the checksum.
@@ -51,7 +30,7 @@ pub(crate) const TRAILER_LEN: usize = 40;
 /// Maximum number of rows in a chunk.
 pub(crate) const MAX_CHUNK_ROWS: usize = 65_536;
 
-/// Section codes. They are stored in files, so a code is never reused for another section.
+/// Section codes. They are stored in files.
 pub(crate) mod section {
     pub(crate) const PAGES: u64 = 1;
     pub(crate) const DIRECTORY: u64 = 2;
@@ -77,22 +56,20 @@ pub enum Column {
     MetadataRest,
     /// Metadata column, numbered in the order in which the shapes page introduces it.
     Metadata(u32),
-    /// Only in version 1.
-    Lines,
     /// The skeletons of the lines, and the codecs of their fields.
     Head,
     /// The codes and numbers of the fields.
     Narrow,
     /// The ids and free texts of the fields.
     Wide,
-    /// Lengths of the lines. Older segments lack them.
+    /// Lengths of the lines.
     Lengths,
 }
 
-/// Codes below this one belong to the fixed columns.
+/// Code of the first column of metadata.
 const FIRST_METADATA: u64 = 16;
 
-/// Older readers refuse unknown codes below 16. They take this one for a column of metadata that no row uses.
+/// Above the code of any column of metadata, of which a chunk has at most 256.
 const LENGTHS: u64 = 1024;
 
 impl Column {
@@ -105,7 +82,6 @@ impl Column {
             Self::Levels => 4,
             Self::Shapes => 5,
             Self::MetadataRest => 6,
-            Self::Lines => 7,
             Self::Head => 8,
             Self::Narrow => 9,
             Self::Wide => 10,
@@ -122,7 +98,6 @@ impl Column {
             4 => Self::Levels,
             5 => Self::Shapes,
             6 => Self::MetadataRest,
-            7 => Self::Lines,
             8 => Self::Head,
             9 => Self::Narrow,
             10 => Self::Wide,
@@ -147,7 +122,7 @@ impl Column {
             Self::Levels => Section::Levels,
             Self::Shapes => Section::Shapes,
             Self::MetadataRest | Self::Metadata(_) => Section::Metadata,
-            Self::Lines | Self::Head | Self::Narrow | Self::Wide => Section::Lines,
+            Self::Head | Self::Narrow | Self::Wide => Section::Lines,
             Self::Lengths => Section::Lengths,
         }
     }

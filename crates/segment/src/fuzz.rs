@@ -8,14 +8,14 @@ use crate::column::search;
 use crate::column::stored::{Picks, StoredColumn};
 use crate::compress::{Decoder, Encoder};
 use crate::error::{Corrupt, ReadError, Section};
-use crate::filter::{Filter, FilterVersion};
+use crate::filter::Filter;
 use crate::footer::Footer;
-use crate::format::{FormatVersion, MAX_CHUNK_ROWS, read_directory};
+use crate::format::{MAX_CHUNK_ROWS, read_directory};
 use crate::histogram::Histograms;
 use crate::index::{Index, IndexBytes, LabelTest, Selector};
 use crate::metadata_names::MetadataNames;
 use crate::page::values::ValuesPage;
-use crate::page::{optional, runs, shapes, stamps, times, version1};
+use crate::page::{optional, runs, shapes, stamps, times};
 use crate::reader::directory::ChunkDirectory;
 use crate::reader::verify::verify;
 use crate::split::Value;
@@ -67,7 +67,6 @@ fn read_as_page(page: &Bytes, rows: usize) -> Result<(), ReadError> {
             shapes.of_row(row);
         }
     }
-    drop(version1::lines::decode(page, rows, Section::Lines, &mut decoder));
     let values = ValuesPage::open(page, rows, Section::Metadata, &mut decoder)?;
     assert!(values.values(Picks { indexes: None, times: &[] }, &mut decoder)?.len() == rows);
     Ok(())
@@ -137,7 +136,7 @@ fn read_as_footer(bytes: &[u8]) -> Result<(), Corrupt> {
     }
     drop(ChunkDirectory::decode(&shared, u64::MAX));
     let footer = Footer::decode(bytes, u64::MAX)?;
-    let again = footer.encode(FormatVersion::NEWEST, 0, 0);
+    let again = footer.encode(0, 0);
     assert!(Footer::decode(&again[..again.len() - crate::format::TRAILER_LEN], u64::MAX)? == footer);
     Ok(())
 }
@@ -159,8 +158,7 @@ fn read_as_index(bytes: &Bytes) -> Result<(), Corrupt> {
 }
 
 fn read_as_filter(bytes: &Bytes) -> Result<(), Corrupt> {
-    let id = larch_types::SegmentId::from_u128(1);
-    let filter = Filter::new(bytes, FilterVersion::V2, id, 0, bytes.len() as u64)?;
+    let filter = Filter::new(bytes, 0, bytes.len() as u64)?;
     let probe = filter.substring(b"00112233445566778899aabbccddeeff");
     let pages: Vec<Bytes> =
         probe.ranges().map(|range| bytes.slice(range.start as usize..range.end as usize)).collect();

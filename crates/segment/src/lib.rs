@@ -62,7 +62,7 @@ pub use compress::Decoder;
 pub use error::{Corrupt, OpenError, ReadError, Section};
 pub use filter::{DayIndex, DayIndexPart, DayIndexSources, DayIndexWriter, Filter, Probe, is_indexed};
 pub use footer::{Provenance, Totals};
-pub use format::{Column, FormatVersion, PageRef, VERSION as FORMAT_VERSION};
+pub use format::{Column, PageRef, VERSION as FORMAT_VERSION};
 pub use fuzz::{fuzz_lines, fuzz_reader, segment_examples};
 pub use histogram::{Histograms, LevelCount, MinuteCount, StreamCounts};
 pub use index::{Index, LabelTest, Selector, SeriesSpan, StreamWalk};

@@ -172,7 +172,7 @@ pub(crate) fn golden_rows() -> Vec<(Labels, OwnedRow)> {
     rows
 }
 
-/// Rows that need every codec of versions 1 and 2. Like [`golden_rows`], they must never change.
+/// Rows that need every codec. Like [`golden_rows`], they must never change.
 pub(crate) fn codec_rows() -> Vec<(Labels, OwnedRow)> {
     let mut rows = Vec::new();
     let mut rng = Rng::new(5);

@@ -165,6 +165,11 @@ pub(crate) fn repair_advice(key: &str) -> String {
     format!("run `larchctl repair {key}`")
 }
 
+/// The same with its separator, unless another build of Larch wrote the object. That error has its own cure.
+pub(crate) fn advice_if_damaged(key: &str, is_other_format: bool) -> String {
+    if is_other_format { String::new() } else { format!("; {}", repair_advice(key)) }
+}
+
 /// The response of the store, or otherwise the innermost error. Outer errors only repeat it.
 fn reason(error: &(dyn Error + Send + Sync + 'static)) -> String {
     let mut link: Option<&(dyn Error + 'static)> = Some(error);

@@ -47,7 +47,6 @@ mod segments;
 mod settings;
 mod store;
 mod versions;
-mod write_version;
 
 pub use backend::{Backend, OpenError, S3Access, Variables};
 pub use backing::{Backing, Kind, Sse};
@@ -101,4 +100,3 @@ pub use settings::{
 pub use store::{
     ListPage, ListedObject, ObjectInfo, RetryPolicy, Source, Store, StoreOptions, Tail, TenantSse,
 };
-pub use write_version::WriteVersion;

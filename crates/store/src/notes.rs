@@ -13,21 +13,15 @@ const MAX_NOTE_BYTES: u64 = 4096;
 pub enum Note {
     /// The secret of the cluster if none is configured.
     Secret,
-    /// Exists once no process without a secret is left. It is never deleted.
-    Closed,
     /// The gossip address of the last process that has started without seeds.
     Seed,
-    /// The number of the newest segment format that all members read.
-    SegmentVersion,
 }
 
 impl Note {
     fn key(self) -> Key {
         Key::in_registry(match self {
             Self::Secret => "secret",
-            Self::Closed => "closed",
             Self::Seed => "seed",
-            Self::SegmentVersion => "segment-version",
         })
     }
 }

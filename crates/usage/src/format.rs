@@ -36,7 +36,9 @@ pub(crate) enum Damage {
     Json,
     #[error("it is too large")]
     TooLarge,
-    #[error("it has version {0}, and this Larch reads only version {VERSION}; use a newer Larch")]
+    #[error(
+        "it has version {0}, but this program reads only version {VERSION}: use the build of Larch that wrote it"
+    )]
     Version(u32),
 }
 

@@ -108,10 +108,10 @@ pub enum OpenError {
     #[error("read {file} of the write-ahead log")]
     Read { file: String, source: io::Error },
     #[error(
-        "{file} has version {version} of the log format, but this program only reads versions up to {newest}: use the \
-         program that wrote it, or a newer one"
+        "{file} has version {version} of the log format, but this program reads only version {supported}: use the \
+         build of Larch that wrote it"
     )]
-    Version { file: String, version: u16, newest: u16 },
+    Version { file: String, version: u16, supported: u16 },
     #[error("the file node contains no node id: restore it, or delete it to start as a new node")]
     Node,
     #[error("record numbers are used up after {file}")]

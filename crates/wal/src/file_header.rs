@@ -11,7 +11,7 @@
 //! | 8 | checksum of the preceding 40 bytes |
 //!
 //! Little-endian; the checksum is xxh3-64. The first 10 bytes and the position of the checksum are the same in every
-//! version, so that a file of a newer version does not look damaged.
+//! version, so that a file of another version does not look damaged.
 
 use xxhash_rust::xxh3::xxh3_64;
 

@@ -139,7 +139,7 @@ fn find_files(dir: &dyn Dir) -> Result<Vec<OldFile>, OpenError> {
         let mut gap = false;
         match FileHeader::parse(&bytes[..read]) {
             HeaderParse::UnknownVersion(version) => {
-                return Err(OpenError::Version { file: name.to_string(), version, newest: VERSION });
+                return Err(OpenError::Version { file: name.to_string(), version, supported: VERSION });
             }
             // A header with the number of another file is ignored.
             HeaderParse::Valid(header) if header.first == first => {

@@ -7,7 +7,7 @@ use larch_membership::ServiceKind;
 use larch_runtime::{Job, Module, Next, Scope, StartError, StopPhase, spawn_job};
 use larch_types::{Address, Timestamp};
 
-use crate::compact::{CompactContext, CompactJob, DayIndexJob, Lane, UpgradingJob};
+use crate::compact::{CompactContext, CompactJob, DayIndexJob, Lane};
 use crate::metrics::SweepMetrics;
 use crate::sweep::{SweepContext, SweepJob};
 use crate::verify::{Verifier, VerifyOptions};
@@ -46,7 +46,7 @@ impl Module for CompactorModule {
             let CompactContext { env, members, node, .. } = &self.compact;
             let sweep = SweepJob::new(self.sweep.clone(), env.clone(), self.metrics.clone());
             spawn_job(scope, env, self.sweep_interval, sweep);
-            let job = UpgradingJob::new(self.compact.clone(), self.compaction_interval);
+            let job = CompactJob::new(self.compact.clone());
             spawn_job(scope, env, self.compaction_interval, LaneJob { job, scope: scope.clone() });
             let job = CompactJob::new(CompactContext { lane: Lane::Slow, ..self.compact.clone() });
             spawn_job(scope, env, self.compaction_interval, LaneJob { job, scope: scope.clone() });

@@ -9,7 +9,7 @@ use larch_settings::Blocks;
 use larch_store::Kind;
 use larch_types::ByteSize;
 
-use crate::compact::{CompactContext, LARGE_TENANT, Lane, MergeMemory, OldSegments, SlowTenants};
+use crate::compact::{CompactContext, LARGE_TENANT, Lane, MergeMemory, SlowTenants};
 use crate::deletes::{self, DeleteApi, Turns};
 use crate::metrics::{CompactMetrics, RECEIVED_DELETES, SweepMetrics, VerifyMetrics};
 use crate::module::CompactorModule;
@@ -55,8 +55,6 @@ impl Role for Compactor {
             store: host.store.clone(),
             catalog: host.catalog.clone(),
             segments: host.segments.clone(),
-            write_version: host.write_version.clone(),
-            old_segments: OldSegments::new(&host.metrics),
             deletes: host.deletes.clone(),
             cancel_period: settings.delete_request_cancel_period,
             limits: host.limits.clone(),

@@ -248,9 +248,9 @@ fn a_cluster_with_access_control_does_not_start_without_a_secret() {
     let seeds = "join_members: ['127.0.0.1:1']";
     for (memberlist, cure) in [
         (seeds.to_owned(), "needs memberlist.cluster_secret"),
-        (format!("{seeds}, previous_cluster_secret: none"), "needs memberlist.cluster_secret"),
-        (format!("{seeds}, cluster_secret: none"), "only previous_cluster_secret can be"),
-        (format!("{seeds}, cluster_secret: s, previous_cluster_secret: none"), "strangers could join"),
+        (format!("{seeds}, previous_cluster_secret: bucket"), "needs memberlist.cluster_secret"),
+        (format!("{seeds}, cluster_secret: bucket"), "only previous_cluster_secret can be"),
+        (format!("{seeds}, cluster_secret: s, previous_cluster_secret: none"), "`none` is no secret"),
     ] {
         let settings = format!("{{common: {{path_prefix: ./data}}, memberlist: {{{memberlist}}}}}");
         // `-verify-config` comes first, because a process that starts by mistake would never end.

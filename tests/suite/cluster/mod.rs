@@ -10,7 +10,6 @@ mod overview;
 mod replication;
 mod stores;
 mod strangers;
-mod upgrade;
 
 use larch_tests::binary;
 

@@ -61,7 +61,6 @@ fn a_cluster_is_closed_by_default() {
     member.wait_for_line("refused gossip: it is not encrypted");
     stranger.set_nonblocking(true).expect("a socket");
     assert!(stranger.recv(&mut [0; 2048]).is_err(), "a stranger got an answer");
-    assert!(member.get("/metrics").body.contains("\nlarch_cluster_open 0\n"));
 }
 
 #[test]

@@ -81,7 +81,7 @@ fn a_disk_takes_its_data_to_a_bucket() {
     let folder = folder.path();
     let in_bucket = settings(&server.settings(), "");
     fill_local_store(folder);
-    // As on the disk of a version without the record.
+    // Without the log, the disk has no record of its store.
     std::fs::remove_dir_all(folder.join("data/wal")).expect("the log");
 
     server.set_mode(StoreMode::Refuses);

@@ -109,7 +109,7 @@ impl RingStatus {
             Some("runs with replication factor 1, so its rows have no copies".to_owned())
         } else if status.has_failed_uploads {
             Some("cannot upload to the object store".to_owned())
-        } else if status.progress.is_some() && self.answers.keys().any(is_unasked) {
+        } else if self.answers.keys().any(is_unasked) {
             Some("has not compared its logs with all other ingesters yet".to_owned())
         } else {
             status.unreachable.first().map(|other| format!("does not reach the ingester {other}"))
@@ -140,7 +140,7 @@ mod tests {
                 unreachable,
                 takes_pushes: true,
                 has_failed_uploads: false,
-                progress: Some(Default::default()),
+                progress: Default::default(),
                 compared: (0..zones.len() as u128).map(NodeId::from_u128).collect(),
             };
             ring.answers.insert(node, status);

@@ -58,8 +58,8 @@ fn long_names_do_not_isolate_a_process() {
 async fn the_socket_checks_encrypted_datagrams() {
     let keyring = Keyring::default();
     let gate = Gate::default();
-    keyring.change(|keys| keys.keys.push(ClusterKey::derive(Secret::new("secret")).unwrap()));
-    let ciphers = ciphers(&keyring.get());
+    keyring.set_keys(vec![ClusterKey::derive(Secret::new("secret")).unwrap()]);
+    let ciphers = ciphers(&keyring);
     let any = "127.0.0.1:0".parse().unwrap();
     let socket = EncryptedUdp::bind(any, keyring, gate.clone(), Env::system()).await.unwrap();
     let _task = gate.spawn(victim_config(), Vec::new(), &socket).await.unwrap();

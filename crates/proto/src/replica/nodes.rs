@@ -24,8 +24,7 @@ pub struct NodeStatus {
     pub takes_pushes: bool,
     /// Its uploads fail, so its settlements are late.
     pub has_failed_uploads: bool,
-    /// `None` if the node has a version without comparisons.
-    pub progress: Option<LogProgress>,
+    pub progress: LogProgress,
     /// Members with which the node has compared its logs since it started. Only these may remember its progress.
     pub compared: Vec<NodeId>,
 }
@@ -194,7 +193,7 @@ impl From<NodeStatus> for wire::ingest::NodeStatus {
             node_id: to_id(status.node.as_u128()),
             roster: Some(status.roster.into()),
             unreachable: to_node_ids(&status.unreachable),
-            progress: status.progress.map(Into::into),
+            progress: Some(status.progress.into()),
             compared: to_node_ids(&status.compared),
             takes_pushes: status.takes_pushes,
             has_failed_uploads: status.has_failed_uploads,
@@ -210,7 +209,7 @@ impl TryFrom<wire::ingest::NodeStatus> for NodeStatus {
             node: node_id("node_id", &status.node_id)?,
             roster: required("roster", status.roster)?,
             unreachable: node_ids("unreachable", &status.unreachable)?,
-            progress: optional("progress", status.progress)?,
+            progress: required("progress", status.progress)?,
             compared: node_ids("compared", &status.compared)?,
             takes_pushes: status.takes_pushes,
             has_failed_uploads: status.has_failed_uploads,

@@ -12,16 +12,16 @@ use prost::Message;
 use super::random::Random;
 use crate::{
     AccessPolicy, AnswerPath, AppendEntry, AppendRequest, AppendResponse, AppendStream, Assignment,
-    ChunkBatch, ChunkOffer, ChunkStream, CountedLabels, Direction, DroppedRow, EmbeddedLocation, EntryBatch,
-    Estimate, EstimateRequest, Failure, FlushRequest, HistogramBatch, HistogramCell, HistogramGap,
-    HistogramRequest, HistogramSource, LabelNeedle, LabelSummary, LabelsQuery, LabelsRequest, LevelCount,
-    Needle, NeedleGroup, Page, PageQuestion, PageRange, Pair, Part, Partition, PatternSeries, Piece, PieceId,
-    PieceTenant, PlanEstimateRequest, PlanHead, PlanHistogramRequest, PlanLabelsRequest, PlanRequest,
-    PlanScope, PlanTarget, PlannedChunk, PlannedDelete, PlannedSegment, PullRequest, QueryStatistics,
-    Question, ReadBatch, ReadHead, ReadRequest, RefusalReason, ReportHead, ReportPart, ResultEntry,
-    ResultLabels, ResultPart, ResultStream, ResultSummary, RingDigest, Row, RowBatch, RowPlace, SampleSeries,
-    SegmentEntry, Selection, Selector, StateResponse, StreamOutcome, SubscribeRequest, TailEvent, TailStart,
-    Text, TextBatch, TieOrder, WalPoint, WalPosition, wire,
+    ChunkBatch, ChunkStream, CountedLabels, Direction, DroppedRow, EmbeddedLocation, EntryBatch, Estimate,
+    EstimateRequest, Failure, FlushRequest, HistogramBatch, HistogramCell, HistogramGap, HistogramRequest,
+    HistogramSource, LabelNeedle, LabelSummary, LabelsQuery, LabelsRequest, LevelCount, Needle, NeedleGroup,
+    Page, PageQuestion, PageRange, Pair, Part, Partition, PatternSeries, Piece, PieceId, PieceTenant,
+    PlanEstimateRequest, PlanHead, PlanHistogramRequest, PlanLabelsRequest, PlanRequest, PlanScope,
+    PlanTarget, PlannedChunk, PlannedDelete, PlannedSegment, PullRequest, QueryStatistics, Question,
+    ReadBatch, ReadHead, ReadRequest, RefusalReason, ReportHead, ReportPart, ResultEntry, ResultLabels,
+    ResultPart, ResultStream, ResultSummary, RingDigest, Row, RowBatch, RowPlace, SampleSeries, SegmentEntry,
+    Selection, Selector, StateResponse, StreamOutcome, SubscribeRequest, TailEvent, TailStart, Text,
+    TextBatch, TieOrder, WalPoint, WalPosition, wire,
 };
 
 // === domain types ===
@@ -255,7 +255,7 @@ pub(super) fn read_request(random: &mut Random<'_>) -> ReadRequest {
         direction: direction(random),
         limit: random.u64(),
         deletes_known: random.list(delete_id),
-        chunks: random.maybe(|random| ChunkOffer { format_version: random.u32(), max_bytes: random.u64() }),
+        max_chunk_bytes: random.u64(),
     }
 }
 
@@ -324,7 +324,7 @@ pub(super) fn subscribe_request(random: &mut Random<'_>) -> SubscribeRequest {
 }
 
 pub(super) fn tail_start(random: &mut Random<'_>) -> TailStart {
-    TailStart { node: node(random), position: WalPosition(random.u64()), process_start: random.maybe(time) }
+    TailStart { node: node(random), position: WalPosition(random.u64()), process_start: time(random) }
 }
 
 pub(super) fn tail_event(random: &mut Random<'_>) -> TailEvent {
@@ -425,7 +425,7 @@ pub(super) fn planned_segment(random: &mut Random<'_>) -> PlannedSegment {
             }),
         }
     });
-    PlannedSegment { entry, format_version: random.u32(), streams, chunks }
+    PlannedSegment { entry, streams, chunks }
 }
 
 // === query ===

@@ -43,7 +43,7 @@ async fn echo(request: Request) -> Vec<u8> {
 }
 
 fn add_key(keyring: &Keyring) {
-    keyring.change(|keys| keys.keys.push(ClusterKey::derive(Secret::new("shared")).unwrap()));
+    keyring.set_keys(vec![ClusterKey::derive(Secret::new("shared")).unwrap()]);
 }
 
 fn registry() -> Registry {

@@ -299,7 +299,6 @@ impl Planner for Echo {
         let text = self.tenant_call(context, request).await?;
         let segment = PlannedSegment {
             entry: segment_entry(),
-            format_version: 1,
             streams: vec![format!("{{request={}}}", larch_types::quoted(&text))],
             chunks: Vec::new(),
         };
@@ -404,8 +403,7 @@ impl Tail for Echo {
         };
         let dropped =
             TailEvent::Dropped { rows: 3, examples: Vec::new(), position: WalPosition(number(&text)) };
-        let head =
-            TailStart { node: node(), position: WalPosition(1), process_start: Some(Timestamp::EPOCH) };
+        let head = TailStart { node: node(), position: WalPosition(1), process_start: Timestamp::EPOCH };
         Ok(StreamResponse { head, body: self.body(vec![rows(1), dropped, rows(0)]) })
     }
 }

@@ -5,14 +5,15 @@ use std::io::Write;
 use std::sync::Arc;
 use std::time::Duration;
 
-use larch_rpc::{GrpcTransport, Transport};
-use larch_runtime::{Budgets, Env, Module, Process, Routes, Server, ServerSettings, StopPhase};
+use larch_rpc::Transport;
+use larch_runtime::{Budgets, Env, MemberTrust, Module, Process, Routes, Server, ServerSettings, StopPhase};
 use larch_telemetry::{Format, LogFormat, LogLevel, LogOptions, Registry, subscriber_over};
 use larch_types::Address;
 use parking_lot::Mutex;
 
 use crate::echo::{Echo, Script};
-use crate::harness::{LIMITS, routes, settings};
+use crate::harness::{LIMITS, routes};
+use crate::members::{client, keyring};
 use crate::requests::{self, PATIENCE};
 
 const BUDGETS: Budgets = Budgets {
@@ -61,15 +62,14 @@ async fn services_behind_the_process_listener() {
     };
     let data = routes(&echo, LIMITS).into_axum_router();
     let served = Routes { data, ..Routes::default() };
-    let trust = larch_runtime::MemberTrust::default();
-    trust.keyring.change(|keys| keys.has_keyless_member = true);
+    let trust = MemberTrust { keyring: keyring(&["a"]), ..MemberTrust::default() };
     let grpc = Arc::new(Server::grpc(listening, env.clone(), metrics.clone(), served).trusting(trust));
     let process = Process::new(env);
     process.add(Arc::clone(&grpc) as Arc<dyn Module>);
     process.start().await.unwrap();
 
     let address: Address = grpc.address().unwrap().to_string().parse().unwrap();
-    let transport = GrpcTransport::new(settings(LIMITS));
+    let transport = client(Some(keyring(&["a"])));
     let call = requests::call(PATIENCE);
     let id = call.request.to_string();
     transport.ingester(&address).state(call).await.unwrap();

@@ -13,17 +13,10 @@ use crate::harness::{LIMITS, eventually, routes, settings};
 use crate::requests::{self, PATIENCE};
 use crate::tls::certificates;
 
-/// `plain` stands for a cluster in which some member cannot use keys.
-fn keyring(secrets: &[&str]) -> Keyring {
+pub(crate) fn keyring(secrets: &[&str]) -> Keyring {
     let keyring = Keyring::default();
-    keyring.change(|keys| {
-        for secret in secrets {
-            match *secret {
-                "plain" => keys.has_keyless_member = true,
-                secret => keys.keys.push(ClusterKey::derive(Secret::new(secret)).unwrap()),
-            }
-        }
-    });
+    keyring
+        .set_keys(secrets.iter().map(|secret| ClusterKey::derive(Secret::new(*secret)).unwrap()).collect());
     keyring
 }
 
@@ -41,7 +34,7 @@ async fn serve(scope: &Scope, trust: MemberTrust, grpc_tls_config: ServerTlsSett
     server.address().unwrap().to_string().parse().unwrap()
 }
 
-fn client(keyring: Option<Keyring>) -> GrpcTransport {
+pub(crate) fn client(keyring: Option<Keyring>) -> GrpcTransport {
     let mut settings = settings(LIMITS);
     settings.connector.keyring = keyring;
     GrpcTransport::new(settings)
@@ -58,12 +51,10 @@ async fn processes_need_one_secret_in_common() {
         (Some(&["b", "a"]), &["a"], true),
         (Some(&["a"]), &["b", "a"], true),
         (Some(&["b"]), &["a"], false),
-        (Some(&["b", "plain"]), &["a"], false),
-        (Some(&["a"]), &["plain"], false),
-        (Some(&["a", "plain"]), &["plain"], true),
+        (Some(&["a"]), &[], false),
         (Some(&[]), &[], false),
         (None, &["a"], false),
-        (None, &["a", "plain"], true),
+        (None, &[], false),
     ] {
         let scope = Scope::default();
         let trust =
@@ -75,21 +66,19 @@ async fn processes_need_one_secret_in_common() {
 
 #[tokio::test]
 async fn open_connections_follow_the_keyring() {
-    for caller in [Some(keyring(&["old"])), None] {
-        let scope = Scope::default();
-        let trust = MemberTrust::default();
-        let address = serve(&scope, trust.clone(), ServerTlsSettings::default()).await;
-        let client = client(caller);
-        assert!(!is_served(&client, &address).await);
-        for (secrets, works) in [(&["old", "plain"][..], true), (&["new"], false)] {
-            trust.keyring.change(|keys| *keys = keyring(secrets).get());
-            eventually(async {
-                while is_served(&client, &address).await != works {
-                    tokio::task::yield_now().await;
-                }
-            })
-            .await;
-        }
+    let scope = Scope::default();
+    let trust = MemberTrust::default();
+    let address = serve(&scope, trust.clone(), ServerTlsSettings::default()).await;
+    let client = client(Some(keyring(&["old"])));
+    assert!(!is_served(&client, &address).await);
+    for (secrets, works) in [(&["old"], true), (&["new"], false)] {
+        trust.keyring.set_keys(keyring(secrets).keys());
+        eventually(async {
+            while is_served(&client, &address).await != works {
+                tokio::task::yield_now().await;
+            }
+        })
+        .await;
     }
 }
 

@@ -39,7 +39,7 @@ impl Tail for ScriptedTail {
 
 fn start() -> Option<Part> {
     let node_id = bytes::Bytes::from_static(&[7; 16]);
-    Some(Part::Start(wire::TailStart { node_id, wal_position: 1, process_start_ns: None }))
+    Some(Part::Start(wire::TailStart { node_id, wal_position: 1, process_start_ns: 0 }))
 }
 
 fn dropped() -> Option<Part> {

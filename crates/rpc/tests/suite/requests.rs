@@ -96,7 +96,7 @@ pub(crate) fn read() -> ReadRequest {
         direction: Direction::Backward,
         limit: u64::MAX,
         deletes_known: vec![delete()],
-        chunks: None,
+        max_chunk_bytes: 0,
     }
 }
 

@@ -51,7 +51,7 @@ pub(super) fn bounds(settings: &ServerSettings) -> Bounds {
     }
 }
 
-/// The gRPC status for an unknown service. A newer caller treats it as a server error, so its clients retry.
+/// The gRPC status for an unknown service. Callers treat it as a server error, so their clients retry.
 const UNIMPLEMENTED: i32 = 12;
 
 pub(super) fn router(routes: Routes, gate: Gate, observer: Arc<Observer>) -> Router {
@@ -77,8 +77,8 @@ fn status(code: i32, text: &'static str) -> Response {
     response
 }
 
-/// A member of an older version is a stranger here until gossip has told of it. So the status asks for a retry, and the
-/// connection is closed, so that the next one is judged again.
+/// A member is a stranger here if it has connected without a key, before it got one. So the status asks for a retry, and
+/// the connection is closed, so that the next one is judged again.
 async fn refuse_strangers(request: Request, next: Next) -> Response {
     match request.extensions().get::<Connection>() {
         Some(member) if !member.is_stranger() => return next.run(request).await,

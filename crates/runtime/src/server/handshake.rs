@@ -41,8 +41,6 @@ pub struct MemberTrust {
 pub(super) enum Credential {
     Key(ClusterKey),
     Certificate,
-    /// It may run a version that cannot use a key.
-    Unchecked,
 }
 
 pub(super) struct Handshake {
@@ -75,17 +73,14 @@ pub(super) struct PeerCertificate {
 impl Handshake {
     /// The caller must set a timeout.
     pub(super) async fn accept(&self, stream: MeteredSocket, first_byte: u8) -> io::Result<AcceptedStream> {
-        let keys = self.trust.keyring.get();
-        let unchecked = keys.allows_plain_calls().then_some(Credential::Unchecked);
         if self.allows_plain_text && first_byte != TLS_HANDSHAKE {
-            let peer = Peer { credential: unchecked, certificate: None };
-            return Ok(AcceptedStream { stream: Box::new(stream), peer });
+            return Ok(AcceptedStream { stream: Box::new(stream), peer: Peer::default() });
         }
         stream.account.keep(TLS_BYTES);
         let start = LazyConfigAcceptor::new(Acceptor::default(), buffered(stream)).await?;
         let name = start.client_hello().server_name().unwrap_or_default().to_owned();
         if name.ends_with(KEY_DOMAIN) {
-            let Some(key) = keys.keys.into_iter().find(|key| key.name == name) else {
+            let Some(key) = self.trust.keyring.keys().into_iter().find(|key| key.name == name) else {
                 self.trust.keyring.report_unknown_key();
                 return Err(io::Error::other("the peer has another secret"));
             };
@@ -104,7 +99,7 @@ impl Handshake {
         });
         let is_member = self.trust.accepts_certificates
             && certificate.as_ref().is_some_and(|shown| shown.names.is_member(&self.trust.member_names));
-        let credential = if is_member { Some(Credential::Certificate) } else { unchecked };
+        let credential = is_member.then_some(Credential::Certificate);
         Ok(AcceptedStream { stream: Box::new(stream), peer: Peer { credential, certificate } })
     }
 
@@ -129,10 +124,8 @@ impl Handshake {
     }
 
     async fn credential_expiry(&self, credential: Option<&Credential>) {
-        let keyring = &self.trust.keyring;
         match credential {
-            Some(Credential::Key(key)) => keyring.wait_until(|keys| !keys.keys.contains(key)).await,
-            Some(Credential::Unchecked) => keyring.wait_until(|keys| !keys.allows_plain_calls()).await,
+            Some(Credential::Key(key)) => self.trust.keyring.removal_of(key).await,
             Some(Credential::Certificate) | None => std::future::pending().await,
         }
     }

@@ -22,7 +22,6 @@ pub struct MemberConnector {
     pub keyring: Option<Keyring>,
     pub certificates: Option<ClientCertificates>,
     /// Whether certificates identify the members. Keys are then for those that are not restarted with certificates yet.
-    /// Otherwise certificates are only for members that cannot use a key.
     pub prefers_certificates: bool,
     /// See [`MemberTrust`](crate::MemberTrust). With a certificate that has none of these names, the process uses keys.
     pub member_names: Vec<String>,
@@ -42,15 +41,14 @@ impl MemberConnector {
                 Ok(_) | Err(_) => {}
             }
         }
-        let keys = keyring.get();
         let mut cause = "this process has no secret yet".to_owned();
-        for key in &keys.keys {
+        for key in keyring.keys() {
             match start_tls(connect_tcp(address).await?, &key.client, &key.name).await {
                 Ok(stream) => return Ok(Box::new(stream)),
                 Err(error) => cause = error.to_string(),
             }
         }
-        if keys.allows_plain_calls() || self.prefers_certificates {
+        if self.prefers_certificates {
             return self.connect_without_key(address).await;
         }
         keyring.report_unknown_key();

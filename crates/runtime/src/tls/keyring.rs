@@ -11,54 +11,36 @@ use tokio::sync::{Notify, watch};
 
 use super::{ClientCertificates, ClusterKey};
 
-/// The current keys of a process. Clones share the same state.
+/// The current keys of a process. Clones share the same state. The default trusts nobody.
 #[derive(Debug, Clone, Default)]
 pub struct Keyring(Arc<KeyWatch>);
 
 #[derive(Debug, Default)]
 struct KeyWatch {
-    keys: watch::Sender<Keys>,
+    keys: watch::Sender<Vec<ClusterKey>>,
     unknown_key: Notify,
     unknown_keys: AtomicU64,
     certificates: Mutex<Vec<ClientCertificates>>,
 }
 
-/// Contents of a keyring. The default trusts nobody.
-#[derive(Debug, Clone, Default, PartialEq)]
-pub struct Keys {
-    /// The preferred key is first.
-    pub keys: Vec<ClusterKey>,
-    /// Whether gossip in plain text is sent and believed too.
-    pub allows_plain_gossip: bool,
-    /// Whether gossip shows a member whose version cannot use keys.
-    pub has_keyless_member: bool,
-    /// Whether the cluster no longer accepts such members. Gossip that shows one is then a replay by an attacker.
-    pub is_closed: bool,
-}
-
-impl Keys {
-    /// Whether calls without a key are made and served.
-    pub fn allows_plain_calls(&self) -> bool {
-        self.has_keyless_member && !self.is_closed
-    }
-}
-
 impl Keyring {
-    pub fn get(&self) -> Keys {
+    /// The preferred key is first.
+    pub fn keys(&self) -> Vec<ClusterKey> {
         self.0.keys.borrow().clone()
     }
 
-    pub fn change(&self, change: impl FnOnce(&mut Keys)) {
-        self.0.keys.send_if_modified(|keys| {
-            let before = keys.clone();
-            change(keys);
-            *keys != before
+    pub fn set_keys(&self, keys: Vec<ClusterKey>) {
+        self.0.keys.send_if_modified(|current| {
+            let is_changed = *current != keys;
+            *current = keys;
+            is_changed
         });
     }
 
-    pub async fn wait_until(&self, is_reached: impl FnMut(&Keys) -> bool) {
+    /// Resolves once the keyring lacks this key.
+    pub(crate) async fn removal_of(&self, key: &ClusterKey) {
         // Waiting fails only without a sender, and `self` holds that.
-        drop(self.0.keys.subscribe().wait_for(is_reached).await);
+        drop(self.0.keys.subscribe().wait_for(|keys| !keys.contains(key)).await);
     }
 
     /// Registers the certificates of a gRPC client, so that the process can reload them. Call it before the start.

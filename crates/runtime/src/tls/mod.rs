@@ -25,7 +25,7 @@ pub use client::ClientTls;
 pub use cluster_key::ClusterKey;
 pub(crate) use cluster_key::KEY_DOMAIN;
 pub use connector::{MEMBER_PROTOCOL, MemberConnector};
-pub use keyring::{Keyring, Keys};
+pub use keyring::Keyring;
 pub use names::CertificateNames;
 pub(crate) use server::PortTls;
 

@@ -5,7 +5,6 @@ use memchr::{memchr, memchr2_iter};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::batch::Batch;
-use crate::filter::FilterVersion;
 use crate::filter::decode::{for_each_decoded, may_be_encoded};
 use crate::filter::map::{self, Shape};
 use crate::filter::words::{
@@ -35,7 +34,7 @@ const RECENT: usize = 1 << 11;
 
 /// Flags of a chunk: samples of long words are missing; a line contains `ſ` or the Kelvin sign, which match
 /// `s` and `k` if case is ignored; all letter triples are in the map; so are the words of decoded
-/// lines; so are the cores of IPv4 addresses; so are the local parts of email addresses.
+/// lines; so are the cores of IPv4 addresses, in every chunk; so are the local parts of email addresses.
 pub(super) const UNSAMPLED: u8 = 1;
 pub(super) const HAS_FOLD_VARIANTS: u8 = 2;
 pub(super) const HAS_TRIPLES: u8 = 4;
@@ -45,12 +44,11 @@ pub(super) const HAS_LOCAL_PARTS: u8 = 32;
 
 /// Encoded filter: its directory and the pages of its map.
 pub(crate) struct FilterSections {
-    pub(crate) version: FilterVersion,
     pub(crate) directory: Vec<u8>,
     pub(crate) pages: Vec<u8>,
 }
 
-/// Filter of version 2 with its map decoded, so that its chunks can move to another filter.
+/// Filter with its map decoded, so that its chunks can move to another filter.
 pub(crate) struct DecodedFilter {
     pub(super) chunks: Vec<DecodedChunk>,
     /// Hashes that can be in any chunk.
@@ -65,7 +63,6 @@ pub(super) struct DecodedChunk {
 }
 
 pub(crate) struct FilterBuilder {
-    version: FilterVersion,
     /// Keyed by the segment's id.
     secret: Hasher,
     recent: Vec<u64>,
@@ -78,10 +75,9 @@ pub(crate) struct FilterBuilder {
 }
 
 impl FilterBuilder {
-    pub(crate) fn new(id: SegmentId, version: FilterVersion) -> Self {
+    pub(crate) fn new(id: SegmentId) -> Self {
         let triples = vec![0; TRIPLES.div_ceil(64)];
         Self {
-            version,
             secret: Hasher::new(id),
             recent: vec![0; RECENT],
             entries: Vec::new(),
@@ -98,10 +94,6 @@ impl FilterBuilder {
         self.recent[0] = 1;
         self.triples.fill(0);
         let mut words = ChunkWords {
-            hasher: match self.version {
-                FilterVersion::V1 => self.secret,
-                FilterVersion::V2 => Hasher::SHARED,
-            },
             secret: self.secret,
             chunk: self.chunks.len() as u32,
             recent: &mut self.recent,
@@ -121,7 +113,7 @@ impl FilterBuilder {
         words
     }
 
-    /// Adds a chunk of another filter as the next one. This filter must have version 2. Panics if the chunk does not exist.
+    /// Adds a chunk of another filter as the next one. Panics if the chunk does not exist.
     pub(crate) fn copy_chunk(&mut self, from: &DecodedFilter, chunk: u32) {
         let copy = &from.chunks[chunk as usize];
         let number = self.chunks.len();
@@ -144,10 +136,7 @@ impl FilterBuilder {
             map::join_common(&mut self.entries, self.chunks.len() as u32);
         }
         let entries = self.entries;
-        let most_bits = match self.version {
-            FilterVersion::V1 => map::least_hash_bits(entries.len()),
-            FilterVersion::V2 => map::mergeable_hash_bits(entries.len()),
-        };
+        let most_bits = map::mergeable_hash_bits(entries.len());
         let mut hash_bits = vec![most_bits; self.chunks.len()];
         for (chunk, bits) in self.copied {
             hash_bits[chunk] = bits.min(most_bits);
@@ -161,16 +150,14 @@ impl FilterBuilder {
             directory.push(*flags);
         }
         put_varint(&mut directory, entries.len() as u64);
-        if self.version == FilterVersion::V2 {
-            directory.extend_from_slice(&hash_bits);
-        }
+        directory.extend_from_slice(&hash_bits);
         let mut pages = Vec::new();
         for page in map::encode(&entries, &shape) {
             put_varint(&mut directory, page.len() as u64);
             directory.extend_from_slice(&xxh3_64(&page).to_le_bytes());
             pages.extend_from_slice(&page);
         }
-        Some(FilterSections { version: self.version, directory, pages })
+        Some(FilterSections { directory, pages })
     }
 }
 
@@ -186,7 +173,6 @@ const KELVIN: &[u8] = "\u{212a}".as_bytes();
 
 /// Collects the words of one chunk. It must see all lines, either whole or as skeletons and values.
 pub(crate) struct ChunkWords<'a> {
-    hasher: Hasher,
     secret: Hasher,
     chunk: u32,
     recent: &'a mut [u64],
@@ -225,7 +211,7 @@ impl ChunkWords<'_> {
     }
 
     pub(crate) fn add_metadata(&mut self, name: &str, value: &str) {
-        self.put(self.hasher.metadata(name, value));
+        self.put(Hasher::SHARED.metadata(name, value));
     }
 
     fn add_word(&mut self, line: &[u8], word: Word) {
@@ -247,7 +233,7 @@ impl ChunkWords<'_> {
             && line[word.start - 1] == b'-'
             && let Some(uuid) = uuid_around(line, word.start)
         {
-            self.put(self.hasher.uuid(uuid));
+            self.put(Hasher::SHARED.uuid(uuid));
         }
         if is_new && len > LONG_WORD && self.flags & UNSAMPLED == 0 {
             self.add_samples(text);
@@ -257,14 +243,14 @@ impl ChunkWords<'_> {
     #[inline]
     fn add_core(&mut self, line: &[u8], word: Word) {
         if let Some(core) = core_around(line, word) {
-            self.put(self.hasher.core(core));
+            self.put(Hasher::SHARED.core(core));
         }
     }
 
     fn add_local_parts(&mut self, line: &[u8]) {
         for_each_local_part(line, |part| {
             if self.local_part_count <= MAX_LOCAL_PARTS {
-                let is_new = self.put(self.hasher.local_part(&line[part]));
+                let is_new = self.put(Hasher::SHARED.local_part(&line[part]));
                 self.local_part_count += usize::from(is_new);
             }
         });
@@ -284,7 +270,7 @@ impl ChunkWords<'_> {
 
     fn add_samples(&mut self, word: &[u8]) {
         let is_too_long = word.len() > MAX_SAMPLED_WORD;
-        let samples = if is_too_long { Vec::new() } else { self.hasher.samples(word) };
+        let samples = if is_too_long { Vec::new() } else { Hasher::SHARED.samples(word) };
         match self.samples_left.checked_sub(samples.len()).filter(|_| !is_too_long) {
             Some(left) => {
                 self.samples_left = left;
@@ -310,7 +296,7 @@ impl ChunkWords<'_> {
     fn put_word(&mut self, word: &[u8]) -> bool {
         let is_new = self.remember(self.secret.word(word));
         if is_new {
-            self.entries.push(map::entry(self.hasher.word(word), self.chunk));
+            self.entries.push(map::entry(Hasher::SHARED.word(word), self.chunk));
         }
         is_new
     }
@@ -330,7 +316,7 @@ impl ChunkWords<'_> {
                 let mut bits = self.triples[place];
                 while bits != 0 {
                     let number = 64 * place as u16 + bits.trailing_zeros() as u16;
-                    self.put(self.hasher.triple(Triple::new(number)));
+                    self.put(Hasher::SHARED.triple(Triple::new(number)));
                     bits &= bits - 1;
                 }
             }

@@ -8,10 +8,8 @@ use larch_types::SegmentId;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::error::{Corrupt, Section};
-use crate::filter::FilterVersion;
 use crate::filter::map::{self, Shape};
 use crate::filter::reader::{ChunkFilter, Filter, PageEntry};
-use crate::filter::words::Hasher;
 use crate::set::OrdinalSet;
 use crate::wire::Cursor;
 
@@ -85,8 +83,7 @@ impl DayIndex {
         if pages.len() != shape.pages() {
             return Err(corrupt("the number of pages does not match the entries"));
         }
-        let filter =
-            Filter { version: FilterVersion::V2, hasher: Hasher::SHARED, chunks, entries, shape, pages };
+        let filter = Filter { chunks, entries, shape, pages };
         Ok(Self { id, segments, left_out, label_names, filter, parts })
     }
 

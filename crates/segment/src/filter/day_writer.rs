@@ -16,7 +16,6 @@ use larch_types::SegmentId;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::error::{Corrupt, Section};
-use crate::filter::FilterVersion;
 use crate::filter::builder::{
     HAS_CORES, HAS_DECODED, HAS_FOLD_VARIANTS, HAS_LOCAL_PARTS, HAS_TRIPLES, UNSAMPLED,
 };
@@ -163,8 +162,7 @@ impl DayIndexWriter {
 impl ListedSegment {
     fn new(id: SegmentId, filter: &Filter, names: &[String]) -> Option<Self> {
         let hash_bits = (0..filter.chunks.len() as u32).map(|chunk| filter.shape.hash_bits(chunk)).min()?;
-        let is_mergeable = filter.version == FilterVersion::V2 && hash_bits >= MOST_PAGE_BITS;
-        (is_mergeable && names.len() <= MAX_LABEL_NAMES).then(|| Self {
+        (hash_bits >= MOST_PAGE_BITS && names.len() <= MAX_LABEL_NAMES).then(|| Self {
             id,
             filter: filter.clone(),
             hash_bits: hash_bits as u8,

@@ -48,12 +48,12 @@ pub(super) const fn entry(hash: u64, chunk: u32) -> u64 {
     (hash & !((1 << CHUNK_BITS) - 1)) | chunk as u64
 }
 
-/// Hash bits of all chunks in a map of version 1, and the shortest fingerprints of any map.
+/// Hash bits of the shortest fingerprints of a map.
 pub(super) const fn least_hash_bits(entries: usize) -> u8 {
     (width_of(entries as u64) + PRECISION) as u8
 }
 
-/// Hash bits that a writer of version 2 keeps.
+/// Hash bits that a writer keeps.
 pub(super) fn mergeable_hash_bits(entries: usize) -> u8 {
     most_hash_bits(entries).min(ENOUGH_BITS as u8).max(least_hash_bits(entries))
 }

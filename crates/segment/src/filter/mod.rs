@@ -29,15 +29,6 @@ pub use day_writer::{DayIndexPart, DayIndexSources, DayIndexWriter};
 pub use needle::is_indexed;
 pub use reader::{Filter, Probe};
 
-/// Version of the two sections of a filter. The values are stored in files.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum FilterVersion {
-    /// Each segment has its own hash function.
-    V1 = 1,
-    /// All segments share one hash function and keep more bits, so their maps merge without lines.
-    V2 = 2,
-}
-
 #[cfg(test)]
 mod day_tests;
 #[cfg(test)]

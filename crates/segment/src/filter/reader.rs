@@ -4,14 +4,11 @@
 use std::ops::Range;
 
 use bytes::Bytes;
-use larch_types::SegmentId;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::error::{Corrupt, Section};
-use crate::filter::FilterVersion;
 use crate::filter::builder::{
-    DecodedChunk, DecodedFilter, HAS_CORES, HAS_DECODED, HAS_FOLD_VARIANTS, HAS_LOCAL_PARTS, HAS_TRIPLES,
-    UNSAMPLED,
+    DecodedChunk, DecodedFilter, HAS_DECODED, HAS_FOLD_VARIANTS, HAS_LOCAL_PARTS, HAS_TRIPLES, UNSAMPLED,
 };
 use crate::filter::map::{self, Shape};
 use crate::filter::needle::{MAX_TRIPLE_LOOKUPS, Occurrence, Verdict, split_needle};
@@ -26,8 +23,6 @@ const MAX_LOOKUPS: usize = 3;
 /// Filter of a segment: its directory, without the pages of the map.
 #[derive(Debug, Clone)]
 pub struct Filter {
-    pub(super) version: FilterVersion,
-    pub(super) hasher: Hasher,
     pub(super) chunks: Vec<ChunkFilter>,
     pub(super) entries: usize,
     pub(super) shape: Shape,
@@ -42,7 +37,6 @@ pub(super) struct ChunkFilter {
     has_fold_variants: bool,
     has_triples: bool,
     has_decoded: bool,
-    has_cores: bool,
     has_local_parts: bool,
 }
 
@@ -73,13 +67,7 @@ struct Lookup {
 
 impl Filter {
     /// Decodes the directory. The pages of the map take `len` bytes from offset `start` of the object on.
-    pub(crate) fn new(
-        directory: &[u8],
-        version: FilterVersion,
-        id: SegmentId,
-        start: u64,
-        len: u64,
-    ) -> Result<Self, Corrupt> {
+    pub(crate) fn new(directory: &[u8], start: u64, len: u64) -> Result<Self, Corrupt> {
         let mut cursor = Cursor::new(directory, Section::Filter);
         let count = cursor.at_most(map::MAX_CHUNKS)?;
         let mut chunks = Vec::new();
@@ -88,14 +76,11 @@ impl Filter {
         }
         // An entry has at least eight bits.
         let entries = cursor.at_most(usize::try_from(len).unwrap_or(usize::MAX))?;
-        let (hasher, hash_bits) = match version {
-            FilterVersion::V1 => (Hasher::new(id), vec![map::least_hash_bits(entries); count]),
-            FilterVersion::V2 => (Hasher::SHARED, cursor.take(count)?.to_vec()),
-        };
+        let hash_bits = cursor.take(count)?;
         if hash_bits.iter().any(|bits| *bits > map::most_hash_bits(entries)) {
             return Err(cursor.corrupt("a chunk has too many hash bits"));
         }
-        let shape = Shape::new(entries, &hash_bits);
+        let shape = Shape::new(entries, hash_bits);
         let mut pages = Vec::new();
         let mut at = start;
         for _ in 0..shape.pages() {
@@ -108,7 +93,7 @@ impl Filter {
         if at != start + len {
             return Err(cursor.corrupt("pages do not fill their section"));
         }
-        Ok(Self { version, hasher, chunks, entries, shape, pages })
+        Ok(Self { chunks, entries, shape, pages })
     }
 
     /// Number of entries in the map.
@@ -124,11 +109,8 @@ impl Filter {
         self.shape.hash_bits(chunk) + 1 >= u32::from(map::least_hash_bits(entries))
     }
 
-    /// Decodes the whole map. Returns `None` if it has version 1 or a damaged page.
+    /// Decodes the whole map. Returns `None` if it has a damaged page.
     pub(crate) fn decode(&self, object: &[u8]) -> Option<DecodedFilter> {
-        if self.version == FilterVersion::V1 {
-            return None;
-        }
         let mut decoded = DecodedFilter { chunks: Vec::with_capacity(self.chunks.len()), common: Vec::new() };
         for (number, chunk) in (0..).zip(&self.chunks) {
             let hash_bits = self.shape.hash_bits(number) as u8;
@@ -170,18 +152,14 @@ impl Filter {
     }
 
     fn lines_with(&self, needle: &[u8], occurrence: Occurrence) -> Probe {
-        let split = split_needle(needle, occurrence, &self.hasher);
+        let split = split_needle(needle, occurrence, &Hasher::SHARED);
         let has_case = occurrence != Occurrence::SubstringWithoutCase;
         let is_covered = |filter: &ChunkFilter| occurrence != Occurrence::Field || filter.has_decoded;
         let chunks = self.chunks.len() as u32;
         let mut possible = OrdinalSet::all(chunks);
         let mut lookups = Vec::new();
-        for hash in split.uuids {
+        for hash in split.uuids.into_iter().chain(split.cores) {
             lookups.push((usize::MAX, Lookup::of_whole(hash, self.chunks_where(is_covered))));
-        }
-        for hash in split.cores {
-            let with_cores = self.chunks_where(|filter| is_covered(filter) && filter.has_cores);
-            lookups.push((usize::MAX, Lookup::of_whole(hash, with_cores)));
         }
         for hash in split.local_parts {
             let with_local_parts = self.chunks_where(|filter| {
@@ -221,14 +199,14 @@ impl Filter {
         triples.retain(|(_, chunks)| chunks.intersects(&possible));
         triples.sort_by_key(|(triple, _)| std::cmp::Reverse(triple.rarity()));
         for (triple, chunks) in triples.into_iter().take(MAX_TRIPLE_LOOKUPS) {
-            lookups.push(Lookup::of_whole(self.hasher.triple(triple), chunks));
+            lookups.push(Lookup::of_whole(Hasher::SHARED.triple(triple), chunks));
         }
         self.probe(possible, lookups)
     }
 
     /// Finds the chunks in `among` that can have a row with this metadata.
     pub fn metadata(&self, name: &str, value: &str, among: OrdinalSet) -> Probe {
-        self.probe(among.clone(), vec![Lookup::of_whole(self.hasher.metadata(name, value), among)])
+        self.probe(among.clone(), vec![Lookup::of_whole(Hasher::SHARED.metadata(name, value), among)])
     }
 
     fn chunks_where(&self, holds: impl Fn(&ChunkFilter) -> bool) -> OrdinalSet {
@@ -270,7 +248,6 @@ impl ChunkFilter {
             has_fold_variants: flags & HAS_FOLD_VARIANTS != 0,
             has_triples: flags & HAS_TRIPLES != 0,
             has_decoded: flags & HAS_DECODED != 0,
-            has_cores: flags & HAS_CORES != 0,
             has_local_parts: flags & HAS_LOCAL_PARTS != 0,
         })
     }

@@ -103,7 +103,7 @@ const LOCAL_PART_KEY: u64 = 0xff51_afd7_ed55_8ccd;
 const TRIPLE_KEY: u64 = 0x27d4_eb2f_1656_67c5;
 
 impl Hasher {
-    /// All maps of version 2 share this key, so that they merge without lines. A crafted collision only adds a false
+    /// All maps share this key, so that they merge without lines. A crafted collision only adds a false
     /// positive, which a client also gets by pushing the word itself.
     pub(super) const SHARED: Self = Self { key: u64::from_le_bytes(*b"LARCHMAP") };
 

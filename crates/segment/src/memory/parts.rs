@@ -110,7 +110,7 @@ impl RowParts {
         total
     }
 
-    /// Encodes all rows as one part. It has the newest version, because it is never stored and older queriers get rows.
+    /// Encodes all rows as one part.
     pub fn seal(&self, provenance: Provenance) -> Result<RowPart, WriteError> {
         let mut pieces = Vec::new();
         let put = |piece: &[u8]| {

@@ -8,7 +8,6 @@ use bytes::Bytes;
 use crate::column::stored::Picks;
 use crate::compress::{Decoder, Encoder};
 use crate::error::{Corrupt, ReadError, Section};
-use crate::format::FormatVersion;
 use crate::page::codec;
 use crate::page::values::{self, ValuesPage};
 use crate::split::Value;
@@ -95,7 +94,7 @@ impl OptionalTexts {
 }
 
 /// At least one row must have a text.
-pub(crate) fn encode(rows: &[Option<&str>], version: FormatVersion, encoder: &mut Encoder) -> Vec<u8> {
+pub(crate) fn encode(rows: &[Option<&str>], encoder: &mut Encoder) -> Vec<u8> {
     let mut bitmap = vec![0_u8; rows.len().div_ceil(8)];
     let mut texts = Vec::with_capacity(rows.len());
     for (row, text) in rows.iter().enumerate() {
@@ -113,7 +112,7 @@ pub(crate) fn encode(rows: &[Option<&str>], version: FormatVersion, encoder: &mu
         encoder.put_blob(&mut part, &bitmap);
         put_bytes(&mut out, &part);
     }
-    out.extend_from_slice(&values::encode(&texts, version, encoder));
+    out.extend_from_slice(&values::encode(&texts, encoder));
     out
 }
 
@@ -152,16 +151,14 @@ mod tests {
 
     #[track_caller]
     fn check(rows: &[Option<&str>]) {
-        for version in [FormatVersion::V1, FormatVersion::V2] {
-            let page = encode(rows, version, &mut Encoder::new(1)).into();
-            let back = decode(&page, rows.len(), &mut Decoder::new()).unwrap();
-            let memory = OptionalTexts::from_rows(rows.iter().copied());
-            for (row, text) in rows.iter().enumerate() {
-                assert_eq!(back.get(row), *text);
-                assert_eq!(memory.get(row), *text);
-            }
-            assert!(decode(&page, rows.len() + 8, &mut Decoder::new()).is_err());
+        let page = encode(rows, &mut Encoder::new(1)).into();
+        let back = decode(&page, rows.len(), &mut Decoder::new()).unwrap();
+        let memory = OptionalTexts::from_rows(rows.iter().copied());
+        for (row, text) in rows.iter().enumerate() {
+            assert_eq!(back.get(row), *text);
+            assert_eq!(memory.get(row), *text);
         }
+        assert!(decode(&page, rows.len() + 8, &mut Decoder::new()).is_err());
     }
 
     #[test]

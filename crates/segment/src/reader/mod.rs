@@ -22,9 +22,9 @@ use bytes::Bytes;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::error::{Corrupt, OpenError, Section};
-use crate::filter::{Filter, FilterVersion};
+use crate::filter::Filter;
 use crate::footer::{Footer, Provenance, SectionEntry, Totals, Trailer};
-use crate::format::{ChunkEntry, Column, FormatVersion, HEADER, PageRef, read_directory, section};
+use crate::format::{ChunkEntry, Column, HEADER, PageRef, read_directory, section, section_version};
 use crate::histogram::Histograms;
 use crate::index::{Index, IndexBytes};
 use crate::line_bytes::LineBytes;
@@ -35,13 +35,9 @@ use directory::ChunkDirectory;
 /// Number of bytes to read from the end of an unknown object. The tails of most segments are shorter.
 pub const TAIL_GUESS_BYTES: u64 = 256 << 10;
 
-/// Supported version of every section; the filter has a second one. Optional sections with another version are skipped.
-const SECTION_VERSION: u64 = 1;
-
 /// Segment whose tail is in memory.
 #[derive(Debug, Clone)]
 pub struct Segment {
-    version: FormatVersion,
     footer: Footer,
     object_len: u64,
     tail: u64,
@@ -72,7 +68,7 @@ impl Columns {
             Column::Stamps => self.stamps,
             Column::Levels => self.levels,
             Column::Shapes | Column::MetadataRest | Column::Metadata(_) => self.metadata,
-            Column::Lines | Column::Head | Column::Narrow | Column::Wide => self.lines,
+            Column::Head | Column::Narrow | Column::Wide => self.lines,
             Column::Lengths => self.lengths,
         }
     }
@@ -129,7 +125,6 @@ impl Segment {
             None => None,
         };
         Ok(Self {
-            version: trailer.version,
             footer,
             object_len,
             tail: trailer.tail,
@@ -151,10 +146,6 @@ impl Segment {
         let in_place: u64 =
             in_place.iter().filter_map(|code| self.footer.section(*code)).map(|entry| entry.len).sum();
         tail + tail.saturating_sub(in_place)
-    }
-
-    pub const fn version(&self) -> FormatVersion {
-        self.version
     }
 
     pub const fn provenance(&self) -> &Provenance {
@@ -184,7 +175,7 @@ impl Segment {
         self.names.as_ref()
     }
 
-    /// `None` if the segment has no filter, or one with an unsupported version.
+    /// `None` if the segment has no filter.
     pub const fn filter(&self) -> Option<&Filter> {
         self.filter.as_ref()
     }
@@ -238,7 +229,7 @@ impl Segment {
 fn check_known(footer: &Footer) -> Result<(), OpenError> {
     for entry in &footer.sections {
         let is_known = (section::PAGES..=section::FILTER_PAGES).contains(&entry.code);
-        if entry.is_required && !(is_known && entry.version == SECTION_VERSION) {
+        if entry.is_required && !(is_known && entry.version == section_version(entry.code)) {
             return Err(OpenError::UnknownSection { section: entry.code });
         }
     }
@@ -255,8 +246,7 @@ fn read_section(
     tail: u64,
     held: &impl Fn(Range<u64>) -> Bytes,
 ) -> Result<Option<Bytes>, Corrupt> {
-    let is_newer_filter = entry.code == section::FILTER && entry.version == FilterVersion::V2 as u64;
-    if entry.version != SECTION_VERSION && !is_newer_filter {
+    if entry.version != section_version(entry.code) {
         return Ok(None);
     }
     if entry.offset < tail {
@@ -272,9 +262,7 @@ fn read_section(
 fn open_filter(footer: &Footer, directory: &[u8], chunks: usize) -> Result<Filter, Corrupt> {
     let corrupt = |what| Corrupt::new(Section::Filter, what);
     let pages = footer.section(section::FILTER_PAGES).ok_or(corrupt("filter has no pages"))?;
-    let is_first = footer.section(section::FILTER).is_some_and(|entry| entry.version == SECTION_VERSION);
-    let version = if is_first { FilterVersion::V1 } else { FilterVersion::V2 };
-    let filter = Filter::new(directory, version, footer.provenance.id, pages.offset, pages.len)?;
+    let filter = Filter::new(directory, pages.offset, pages.len)?;
     if filter.chunks() != chunks {
         return Err(corrupt("number of chunks does not match the directory"));
     }

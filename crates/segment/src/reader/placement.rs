@@ -35,7 +35,7 @@ struct Position {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SpanPlace {
     pub first_row: u32,
-    /// Bytes of the lines, without metadata. `None` if the segment is too old to record them.
+    /// Bytes of the lines, without metadata. `None` if the chunk has metadata, and the optional section with them is missing.
     pub line_bytes: Option<u64>,
 }
 

@@ -117,14 +117,19 @@ fn unknown_sections_are_skipped_or_refused() {
 }
 
 #[test]
-fn unsupported_versions_are_named() {
-    let object = build(&rows(), Effort::Fresh);
-    let mut bytes = object.to_vec();
-    let at = bytes.len() - crate::format::TRAILER_LEN + 4;
-    bytes[at] = 9;
-    let error = Segment::open(&bytes.into(), object.len() as u64).unwrap_err();
-    let message = "segment format version 9 is not supported: this program reads versions 1 to 2";
-    assert_eq!(error.to_string(), message);
+fn other_versions_are_refused() {
+    for version in [1, 3] {
+        let mut bytes = build(&rows(), Effort::Fresh).to_vec();
+        let at = bytes.len() - crate::format::TRAILER_LEN + 4;
+        bytes[at] = version;
+        let error = verify(&bytes.into()).unwrap_err();
+        let message = format!(
+            "the segment has format version {version}, but this program reads only version 2: use the build of Larch \
+             that wrote it"
+        );
+        assert_eq!(error.to_string(), message);
+        assert!(error.is_other_format());
+    }
 }
 
 /// The object with a changed footer and a matching checksum.
@@ -135,7 +140,7 @@ fn with_footer(object: &Bytes, change: impl FnOnce(&mut Footer)) -> Bytes {
         Footer::decode(&object[start..start + trailer.footer_len], trailer.footer_offset).unwrap();
     change(&mut footer);
     let mut bytes = object[..start].to_vec();
-    bytes.extend(footer.encode(trailer.version, trailer.tail, start as u64));
+    bytes.extend(footer.encode(trailer.tail, start as u64));
     bytes.into()
 }
 

@@ -8,7 +8,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::compress::Decoder;
 use crate::error::{Corrupt, OpenError, ReadError, Section};
-use crate::format::{ChunkEntry, FormatVersion, HEADER, section};
+use crate::format::{ChunkEntry, HEADER, section};
 use crate::histogram::{HistogramBuilder, Histograms, RowBytes, StreamCounts, StreamHistogram};
 use crate::index::SeriesSpan;
 use crate::metadata_names::MetadataNames;
@@ -45,10 +45,6 @@ pub fn damaged_chunks(segment: &Segment, object: &Bytes) -> BTreeSet<u32> {
 pub fn verify(object: &Bytes) -> Result<Segment, OpenError> {
     let segment = verify_checksums(object)?;
     segment.index.verify()?;
-    let goes_back = segment.chunks.windows(2).any(|pair| pair[1].first_stream < pair[0].last_stream);
-    if goes_back && segment.version() == FormatVersion::V1 {
-        return Err(Corrupt::new(Section::Streams, "streams are not sorted").into());
-    }
     let mut checker = Checker::new(&segment);
     for number in 0..segment.chunks.len() as u32 {
         let chunk = segment.chunk_of(object, number, Columns::ALL)?;
@@ -154,8 +150,7 @@ impl<'a> Checker<'a> {
                 first_time: Timestamp::from_nanos(times[run.start as usize]),
                 last_time: Timestamp::from_nanos(times[run.range().end - 1]),
             };
-            let line_bytes =
-                chunk.lengths(&mut self.decoder)?[run.range()].iter().map(|len| u64::from(*len)).sum();
+            let line_bytes = chunk.lengths()?[run.range()].iter().map(|len| u64::from(*len)).sum();
             if finder.place(run.stream, &span)?.line_bytes.is_some_and(|recorded| recorded != line_bytes) {
                 return Err(
                     Corrupt::new(Section::LineBytes, "bytes of a stream do not match its lines").into()
@@ -192,7 +187,7 @@ impl<'a> Checker<'a> {
         }
         stream.last = Some((time, stamp));
         let line = chunk.lines(&mut self.decoder)?.get(row);
-        if chunk.lengths(&mut self.decoder)?[row] as usize != line.len() {
+        if chunk.lengths()?[row] as usize != line.len() {
             return Err(Corrupt::new(Section::Lengths, "a length does not match its line").into());
         }
         let metadata = chunk.row_metadata(row, &mut self.decoder)?;

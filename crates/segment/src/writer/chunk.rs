@@ -7,10 +7,10 @@ use crate::column::blobs::PageBuffers;
 use crate::column::encode::put_lines;
 use crate::compress::Encoder;
 use crate::filter::ChunkWords;
-use crate::format::{Column, FormatVersion};
+use crate::format::Column;
 use crate::page::shapes::ShapesBuilder;
 use crate::page::stamps::Stamps;
-use crate::page::{lengths, optional, runs, shapes, stamps, times, values, version1};
+use crate::page::{lengths, optional, runs, shapes, stamps, times, values};
 use crate::split::Value;
 
 /// Encoded page without its offset.
@@ -23,14 +23,13 @@ pub(super) struct Page {
 /// Context for encoding a chunk.
 pub(super) struct ChunkEncoder<'a> {
     pub(super) encoder: &'a mut Encoder,
-    pub(super) version: FormatVersion,
     pub(super) words: ChunkWords<'a>,
 }
 
 /// Encodes all columns. `batch` must be sorted by stream and time. Also returns the metadata names of its
 /// rows.
 pub(super) fn encode(batch: &Batch, with: ChunkEncoder<'_>) -> (Vec<Page>, Vec<Box<str>>) {
-    let ChunkEncoder { encoder, version, mut words } = with;
+    let ChunkEncoder { encoder, mut words } = with;
     let line_lengths: Vec<u32> = (0..batch.len()).map(|row| batch.line(row).len() as u32).collect();
     let mut pages = vec![
         page(Column::Lengths, lengths::encode(&line_lengths)),
@@ -43,14 +42,9 @@ pub(super) fn encode(batch: &Batch, with: ChunkEncoder<'_>) -> (Vec<Page>, Vec<B
     }
     let mut names = Vec::new();
     if batch.has_extras() {
-        names = put_extras(batch, version, encoder, &mut words, &mut pages);
+        names = put_extras(batch, encoder, &mut words, &mut pages);
     }
-    if version == FormatVersion::V1 {
-        batch.lines().iter().for_each(|line| words.add_line(line));
-        pages.push(page(Column::Lines, version1::lines::encode(batch.lines().iter(), encoder)));
-    } else {
-        put_fields(batch, encoder, &mut words, &mut pages);
-    }
+    put_fields(batch, encoder, &mut words, &mut pages);
     words.add_decoded(batch.lines());
     words.finish();
     (pages, names)
@@ -80,7 +74,6 @@ fn page(column: Column, mut bytes: Vec<u8>) -> Page {
 /// Encodes derived levels and metadata, if there are any. Returns the metadata names.
 fn put_extras(
     batch: &Batch,
-    version: FormatVersion,
     encoder: &mut Encoder,
     words: &mut ChunkWords<'_>,
     pages: &mut Vec<Page>,
@@ -97,7 +90,7 @@ fn put_extras(
         }
     }
     if levels.iter().any(Option::is_some) {
-        pages.push(page(Column::Levels, optional::encode(&levels, version, encoder)));
+        pages.push(page(Column::Levels, optional::encode(&levels, encoder)));
     }
     let (all_shapes, columns, rest) = builder.finish();
     if all_shapes.names.is_empty() {
@@ -105,10 +98,10 @@ fn put_extras(
     }
     pages.push(page(Column::Shapes, shapes::encode(&all_shapes, encoder)));
     for (number, column) in columns.iter().enumerate() {
-        pages.push(page(Column::Metadata(number as u32), values::encode(column, version, encoder)));
+        pages.push(page(Column::Metadata(number as u32), values::encode(column, encoder)));
     }
     if all_shapes.has_rest {
-        pages.push(page(Column::MetadataRest, values::encode(&rest, version, encoder)));
+        pages.push(page(Column::MetadataRest, values::encode(&rest, encoder)));
     }
     all_shapes.names
 }

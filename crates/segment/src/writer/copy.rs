@@ -17,7 +17,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use crate::compress::{Decoder, Encoder};
 use crate::error::{Corrupt, ReadError, Section};
 use crate::filter::DecodedFilter;
-use crate::format::{ChunkEntry, Column, FormatVersion};
+use crate::format::{ChunkEntry, Column};
 use crate::histogram::{HistogramBuilder, MinuteCount, RowBytes, StreamCounts, StreamHistogram};
 use crate::index::SeriesSpan;
 use crate::page::runs::{self, StreamRun};
@@ -38,7 +38,7 @@ pub struct CopySource<'a> {
 }
 
 impl<'a> CopySource<'a> {
-    /// Returns `None` if the filter or the histograms of the segment are too old or damaged. Its rows must then be pushed.
+    /// Returns `None` if the filter or the histograms of the segment are missing or damaged. Its rows must then be pushed.
     pub fn new(segment: &'a Segment, object: &'a Bytes) -> Option<Self> {
         let filter = segment.filter()?.decode(object)?;
         let StreamCounts { levels, streams } = match segment.histograms() {
@@ -58,19 +58,11 @@ struct ChunkCopy<'a> {
 }
 
 impl SegmentWriter {
-    /// Whether chunks of the segment have the format that this writer needs for copies.
-    pub fn can_copy(&self, segment: &Segment) -> bool {
-        self.version == FormatVersion::V2 && segment.version() == self.version
-    }
-
-    /// Like [`SegmentWriter::start_stream`], for a stream that gets more rows after those of other streams. Only version 2
-    /// allows that. Ordinals count the started streams from 0.
+    /// Like [`SegmentWriter::start_stream`], for a stream that gets more rows after those of other streams. Ordinals
+    /// count the started streams from 0.
     ///
     /// If the stream has a histogram and a source lacks it, the lines of those chunks must be decoded.
     pub fn start_resumable_stream(&mut self, labels: &Labels, has_histogram: bool) -> Result<(), WriteError> {
-        if self.version == FormatVersion::V1 {
-            return Err(WriteError::StreamOrder);
-        }
         self.start_stream(labels)?;
         let current = self.current.as_mut().ok_or(WriteError::NoStream)?;
         current.is_resumable = true;
@@ -108,7 +100,7 @@ impl SegmentWriter {
         let info = *copy.chunk.info();
         let old_runs = copy.chunk.streams(decoder)?;
         let is_ascending = ordinals.is_sorted_by(|one, next| one < next);
-        if !self.can_copy(source.segment) || old_runs.len() != ordinals.len() || !is_ascending {
+        if old_runs.len() != ordinals.len() || !is_ascending {
             return Err(WriteError::Copy);
         }
         if self.rows + info.rows as u64 > u64::from(u32::MAX) {
@@ -122,7 +114,7 @@ impl SegmentWriter {
         let names = copy.chunk.metadata_names(decoder)?;
         let mut line_bytes = Vec::new();
         if !names.is_empty() {
-            let lengths = copy.chunk.lengths(decoder)?;
+            let lengths = copy.chunk.lengths()?;
             for run in &runs {
                 line_bytes.push(lengths[run.range()].iter().copied().map(u64::from).sum::<u64>());
             }

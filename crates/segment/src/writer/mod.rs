@@ -21,9 +21,9 @@ pub(crate) use input::Input;
 use crate::batch::{Batch, metadata_bytes, read_extras};
 use crate::compress::Encoder;
 use crate::error::{OpenError, ReadError};
-use crate::filter::{FilterBuilder, FilterVersion};
+use crate::filter::FilterBuilder;
 use crate::footer::{Provenance, Totals};
-use crate::format::{FormatVersion, HEADER, MAX_CHUNK_ROWS};
+use crate::format::{HEADER, MAX_CHUNK_ROWS};
 use crate::histogram::{HistogramBuilder, RowBytes, StreamHistogram};
 use crate::index::{IndexBuilder, MAX_LABEL_BYTES, SeriesSpan};
 use crate::page::stamps::RowStamp;
@@ -90,7 +90,7 @@ pub enum WriteError {
     NoStream,
     #[error("the segment has reached its maximum number of rows or streams")]
     Full,
-    #[error("a copied chunk does not fit the streams or the version of the segment")]
+    #[error("a copied chunk does not fit the streams of the segment")]
     Copy,
     #[error("open sealed rows")]
     Open(#[from] OpenError),
@@ -131,7 +131,6 @@ struct CurrentStream {
 pub struct SegmentWriter {
     provenance: Provenance,
     effort: Effort,
-    version: FormatVersion,
     encoder: Encoder,
     pages: PageWriter,
     index: IndexBuilder,
@@ -150,11 +149,10 @@ pub struct SegmentWriter {
 
 impl SegmentWriter {
     pub fn new(provenance: Provenance, effort: Effort) -> Self {
-        let filter = FilterBuilder::new(provenance.id, FilterVersion::V2);
+        let filter = FilterBuilder::new(provenance.id);
         Self {
             provenance,
             effort,
-            version: FormatVersion::NEWEST,
             encoder: Encoder::new(effort.zstd_level()),
             pages: PageWriter::new(HEADER.to_vec()),
             index: IndexBuilder::default(),
@@ -168,16 +166,6 @@ impl SegmentWriter {
             raw_bytes: 0,
             times: None,
         }
-    }
-
-    /// Writes an older version than the newest. Call it before the first stream.
-    #[must_use]
-    pub fn in_version(mut self, version: FormatVersion) -> Self {
-        self.version = version;
-        if version == FormatVersion::V1 {
-            self.filter = FilterBuilder::new(self.provenance.id, FilterVersion::V1);
-        }
-        self
     }
 
     /// Starts the next stream. Streams must arrive in the order of their [`StreamRank`].
@@ -338,7 +326,7 @@ impl SegmentWriter {
             return;
         }
         let words = self.filter.next_chunk(&self.chunk);
-        let with = ChunkEncoder { encoder: &mut self.encoder, version: self.version, words };
+        let with = ChunkEncoder { encoder: &mut self.encoder, words };
         self.pages.add(&self.chunk, with);
         self.chunk.clear();
     }

@@ -148,7 +148,7 @@ const fn place_of(column: Column) -> u64 {
         Column::Lengths => 0,
         Column::Head => u64::MAX - 2,
         Column::Narrow => u64::MAX - 1,
-        Column::Lines | Column::Wide => u64::MAX,
+        Column::Wide => u64::MAX,
         other => other.code(),
     }
 }

@@ -4,13 +4,10 @@
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::footer::{Footer, SectionEntry, Totals};
-use crate::format::{HEADER, put_directory, section};
+use crate::format::{HEADER, put_directory, section, section_version};
 use crate::index::IndexSections;
 use crate::writer::SegmentWriter;
 use crate::writer::pages::PageWriter;
-
-/// All sections except those of the filter are still at their first version.
-const FIRST_VERSION: u64 = 1;
 
 /// Writes everything after the pages. Returns all bytes that were not taken yet.
 pub(super) fn finish(writer: SegmentWriter, totals: &Totals) -> Vec<u8> {
@@ -22,8 +19,7 @@ pub(super) fn finish(writer: SegmentWriter, totals: &Totals) -> Vec<u8> {
     let filter_start = pages.position();
     if let Some(filter) = &filter {
         pages.put(&filter.pages);
-        let entry = paged(section::FILTER_PAGES, filter_start, filter.pages.len() as u64, false);
-        sections.push(SectionEntry { version: filter.version as u64, ..entry });
+        sections.push(paged(section::FILTER_PAGES, filter_start, filter.pages.len() as u64, false));
     }
     let tail = pages.position();
     let mut tail_writer = TailWriter { pages: &mut pages, sections: &mut sections };
@@ -37,7 +33,7 @@ pub(super) fn finish(writer: SegmentWriter, totals: &Totals) -> Vec<u8> {
         tail_writer.put(section::HISTOGRAMS, &histograms, false);
     }
     if let Some(filter) = &filter {
-        tail_writer.put_version(section::FILTER, filter.version as u64, &filter.directory, false);
+        tail_writer.put(section::FILTER, &filter.directory, false);
     }
     if !directory.is_empty() {
         tail_writer.put(section::METADATA_NAMES, &names.finish(), false);
@@ -47,12 +43,20 @@ pub(super) fn finish(writer: SegmentWriter, totals: &Totals) -> Vec<u8> {
     }
     let footer = Footer { provenance: writer.provenance, totals: *totals, sections };
     let end = pages.position();
-    pages.put(&footer.encode(writer.version, tail, end));
+    pages.put(&footer.encode(tail, end));
     pages.take_bytes()
 }
 
 const fn paged(code: u64, offset: u64, len: u64, is_required: bool) -> SectionEntry {
-    SectionEntry { code, version: FIRST_VERSION, is_required, is_paged: true, offset, len, checksum: 0 }
+    SectionEntry {
+        code,
+        version: section_version(code),
+        is_required,
+        is_paged: true,
+        offset,
+        len,
+        checksum: 0,
+    }
 }
 
 struct TailWriter<'a> {
@@ -62,13 +66,9 @@ struct TailWriter<'a> {
 
 impl TailWriter<'_> {
     fn put(&mut self, code: u64, bytes: &[u8], is_required: bool) {
-        self.put_version(code, FIRST_VERSION, bytes, is_required);
-    }
-
-    fn put_version(&mut self, code: u64, version: u64, bytes: &[u8], is_required: bool) {
         self.sections.push(SectionEntry {
             code,
-            version,
+            version: section_version(code),
             is_required,
             is_paged: false,
             offset: self.pages.position(),

@@ -36,8 +36,6 @@ pub(super) fn encode_entry(entry: &SegmentEntry) -> Vec<u8> {
             put_text(&mut out, value);
         }
     }
-    if entry.format_version != 1 {
-        out.extend_from_slice(&entry.format_version.to_le_bytes());
-    }
+    out.extend_from_slice(&entry.format_version.to_le_bytes());
     out
 }

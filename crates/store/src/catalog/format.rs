@@ -1,4 +1,4 @@
-//! Encoding of facts, as described in `docs/formats/catalog.md`. A test reads sample files of every version.
+//! Encoding of facts, as described in `docs/formats/catalog.md`. A test reads sample files.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,7 +22,7 @@ const CHECKSUM_BYTES: usize = 8;
 pub const MAX_FACT_BYTES: u64 = 128 << 20;
 
 /// Minimum sizes of entries and list items.
-const ENTRY_BYTES: usize = 4 + 93;
+const ENTRY_BYTES: usize = 4 + 95;
 const ID_BYTES: usize = 16;
 const INPUT_BYTES: usize = 17;
 const SUMMARY_BYTES: usize = 8;
@@ -39,7 +39,7 @@ impl Fact {
         match &self.body {
             FactBody::Add { entries, earlier } => {
                 put_entries(&mut body, entries.iter());
-                put_more_ids(&mut body, earlier.iter());
+                put_fact_ids(&mut body, earlier.iter());
             }
             FactBody::Swap { outputs, inputs } => {
                 put_entries(&mut body, outputs.iter());
@@ -53,7 +53,7 @@ impl Fact {
                     body.push(code(name.kind));
                     body.extend_from_slice(&name.id.as_u128().to_le_bytes());
                 }
-                put_more_ids(&mut body, missing.iter());
+                put_fact_ids(&mut body, missing.iter());
             }
         }
         let mut out = Vec::with_capacity(HEADER_BYTES + body.len() + CHECKSUM_BYTES);
@@ -178,11 +178,7 @@ fn kind_of(number: u8) -> Result<FactKind, DecodeError> {
     known.ok_or(DecodeError::Invalid("its kind is unknown"))
 }
 
-/// A list that earlier versions did not write. An empty one is omitted.
-fn put_more_ids<'a>(out: &mut Vec<u8>, ids: impl ExactSizeIterator<Item = &'a FactId>) {
-    if ids.len() == 0 {
-        return;
-    }
+fn put_fact_ids<'a>(out: &mut Vec<u8>, ids: impl ExactSizeIterator<Item = &'a FactId>) {
     put_count(out, ids.len());
     for id in ids {
         out.extend_from_slice(&id.as_u128().to_le_bytes());
@@ -233,12 +229,12 @@ impl EntryContext {
     fn body(&self, kind: FactKind, cursor: &mut Cursor<'_>) -> Result<FactBody, DecodeError> {
         let entries = self.entries(cursor)?;
         let body = match kind {
-            FactKind::Add => FactBody::Add { entries, earlier: more_ids(cursor)? },
+            FactKind::Add => FactBody::Add { entries, earlier: fact_ids(cursor)? },
             FactKind::Swap => FactBody::Swap { outputs: entries, inputs: inputs(cursor)? },
             FactKind::Snap => {
                 let sets = CatalogSets::of(entries, removals(cursor)?);
                 let folds = names(cursor)?;
-                FactBody::Snap { sets, folds, missing: more_ids(cursor)?.into_iter().collect() }
+                FactBody::Snap { sets, folds, missing: fact_ids(cursor)?.into_iter().collect() }
             }
         };
         cursor.finish()?;
@@ -250,7 +246,6 @@ impl EntryContext {
         let mut entries = Vec::with_capacity(count);
         for _ in 0..count {
             let length = cursor.count(1)?;
-            // Ignores fields of later versions.
             entries.push(self.entry(&mut Cursor(cursor.take(length)?))?);
         }
         Ok(entries)
@@ -271,8 +266,9 @@ impl EntryContext {
             embedded: embedded(cursor)?,
             deletes_applied: delete_ids(cursor)?,
             label_summaries: summaries(cursor)?,
-            format_version: if cursor.0.is_empty() { 1 } else { u16::from_le_bytes(cursor.array()?) },
+            format_version: u16::from_le_bytes(cursor.array()?),
         };
+        cursor.finish()?;
         let invalid = |what| Err(DecodeError::Invalid(what));
         let footer_end = entry.footer_offset.checked_add(u64::from(entry.footer_bytes));
         if entry.last < entry.first {
@@ -374,10 +370,7 @@ fn names(cursor: &mut Cursor<'_>) -> Result<BTreeSet<FactName>, DecodeError> {
     Ok(names)
 }
 
-fn more_ids(cursor: &mut Cursor<'_>) -> Result<Vec<FactId>, DecodeError> {
-    if cursor.0.is_empty() {
-        return Ok(Vec::new());
-    }
+fn fact_ids(cursor: &mut Cursor<'_>) -> Result<Vec<FactId>, DecodeError> {
     let count = cursor.count(ID_BYTES)?;
     let mut ids = Vec::with_capacity(count);
     for _ in 0..count {

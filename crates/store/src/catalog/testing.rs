@@ -31,7 +31,7 @@ pub(crate) fn entry(id: u128, version: u64) -> SegmentEntry {
             LabelSummary { name: "env".to_owned(), values: vec![String::new()] },
         ],
         deletes_applied: vec![DeleteRequestId::from_u128(5)],
-        format_version: 1,
+        format_version: 2,
     }
 }
 

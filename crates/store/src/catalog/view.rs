@@ -23,7 +23,7 @@ use super::moment::Moment;
 use super::named_adds::NamedAdds;
 use super::sets::CatalogSets;
 use super::wire::DecodeError;
-use crate::error::{StoreError, repair_advice};
+use crate::error::{StoreError, advice_if_damaged};
 use crate::key::{FactKind, FactName, Folder, Key};
 use crate::lru::Lru;
 use crate::store::Store;
@@ -33,7 +33,7 @@ use crate::store::Store;
 pub enum CatalogError {
     #[error(transparent)]
     Store(#[from] StoreError),
-    #[error("read {key}: {source}; {}", repair_advice(key))]
+    #[error("read {key}: {source}{}", advice_if_damaged(key, matches!(source, DecodeError::Version(_))))]
     Corrupt {
         key: String,
         #[source]

@@ -1,7 +1,7 @@
 //! Encodes counts and texts, and decodes untrusted bytes.
 
 /// Version of the format of facts.
-pub(super) const VERSION: u16 = 1;
+pub(super) const VERSION: u16 = 2;
 
 /// The bytes are not a valid fact.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -10,7 +10,9 @@ pub enum DecodeError {
     Short,
     #[error("it is not a catalog object")]
     Magic,
-    #[error("it has version {0}, but this program only reads version {VERSION}")]
+    #[error(
+        "it has version {0}, but this program reads only version {VERSION}: use the build of Larch that wrote it"
+    )]
     Version(u16),
     #[error("its checksum is wrong")]
     Checksum,

@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use larch_types::{DeleteRequestId, SegmentId, TenantId, Timestamp};
 
-use super::document::{DeleteReport, LogEntry, MAX_BYTES, NewDelete, RemovedRows, decode, encode};
+use super::document::{
+    DeleteReport, LogEntry, MAX_BYTES, NewDelete, RemovedRows, check_version, decode, encode,
+};
 use super::known::Part;
 use super::{DeleteRequest, Deletes, key, log_key, part_of};
 use crate::key::Key;
@@ -101,11 +103,17 @@ impl DeleteRequest {
 }
 
 impl Deletes {
-    /// Lets readers do without a damaged or missing document.
+    /// Lets readers do without a damaged or missing document. One of another version is refused.
     ///
     /// A request becomes an empty, cancelled one, because the log and running processes still name its id.
     pub async fn give_up(&self, tenant: &TenantId, document: DeleteDocument) -> Result<(), ObjectError> {
         let key = document.key(tenant)?;
+        let refused = |problem| ObjectError::Document { key: key.to_string(), problem };
+        match self.0.store.get(&key, MAX_BYTES).await {
+            Ok(bytes) => check_version(&bytes).map_err(refused)?,
+            Err(error) if error.failure().is_transient() => return Err(error.into()),
+            Err(_) => {}
+        }
         let replacement = match document {
             DeleteDocument::Request(id) => {
                 self.mark(tenant, id, Part::Cancelled).await?;
@@ -118,7 +126,7 @@ impl Deletes {
                 return Ok(self.0.store.delete(&key).await?);
             }
         };
-        let bytes = replacement.map_err(|problem| ObjectError::Document { key: key.to_string(), problem })?;
+        let bytes = replacement.map_err(refused)?;
         Ok(self.0.store.put(&key, bytes.into()).await?)
     }
 

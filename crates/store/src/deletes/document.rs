@@ -76,11 +76,23 @@ pub(super) fn encode(document: &impl Serialize) -> Result<Vec<u8>, String> {
 }
 
 pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
-    let Versioned { version, document } = serde_json::from_slice(bytes).map_err(|error| error.to_string())?;
-    if version != VERSION {
-        return Err(format!("it has version {version}, but this program only reads version {VERSION}"));
-    }
+    check_version(bytes)?;
+    let Versioned { document, .. } = serde_json::from_slice(bytes).map_err(|error| error.to_string())?;
     Ok(document)
+}
+
+/// Fails only for a document of another version, whatever its other fields are.
+pub(super) fn check_version(bytes: &[u8]) -> Result<(), String> {
+    #[derive(Deserialize)]
+    struct Head {
+        version: u32,
+    }
+    match serde_json::from_slice(bytes) {
+        Ok(Head { version }) if version != VERSION => Err(format!(
+            "it has version {version}, but this program reads only version {VERSION}: use the build of Larch that wrote it"
+        )),
+        Ok(_) | Err(_) => Ok(()),
+    }
 }
 
 mod nanos {

@@ -11,7 +11,7 @@ use super::{DeleteRequest, DeleteState, Deletes};
 use crate::filter_threads::{FilterPanic, FilterThreads};
 
 /// Memory of the compiled requests of a tenant, enough for 17,000 with 100 characters each. The API accepts half as much, so
-/// only requests from an archive or from an older version can exceed it.
+/// only requests from an archive can exceed it.
 pub const MAX_FILTER_BYTES: u64 = 64 << 20;
 
 #[derive(Default)]

@@ -40,7 +40,7 @@ use crate::store::Store;
 pub use damage::DeleteDocument;
 pub(crate) use damage::unlisted_requests;
 pub use document::{DeleteReport, NewDelete, RemovedRows};
-use document::{LogEntry, decode, encode};
+use document::{LogEntry, check_version, decode, encode};
 use filters::Filters;
 pub use filters::MAX_FILTER_BYTES;
 use known::{KnownDeletes, Part};
@@ -419,6 +419,7 @@ impl Deletes {
 
     async fn get_document<T: serde::de::DeserializeOwned>(&self, key: &Key) -> Result<T, ObjectError> {
         let bytes = self.0.store.get(key, document::MAX_BYTES).await?;
+        check_version(&bytes).map_err(|problem| ObjectError::Document { key: key.to_string(), problem })?;
         decode(&bytes).map_err(|problem| damaged(key.as_str(), &problem))
     }
 

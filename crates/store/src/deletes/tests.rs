@@ -99,6 +99,20 @@ async fn documents_of_other_versions_are_refused() {
 }
 
 #[tokio::test]
+async fn a_document_of_another_version_is_not_given_up() {
+    let (store, [one, _]) = processes();
+    let key = key(&tenant(), id(1), Part::Request).unwrap();
+    let text = r#"{"version":2,"selector":"{}"}"#;
+    store.put(&key, text.into()).await.unwrap();
+    let read = one.of(&tenant(), Duration::ZERO).await.map(drop);
+    for error in [read, one.give_up(&tenant(), DeleteDocument::Request(id(1))).await] {
+        let error = error.unwrap_err().to_string();
+        assert!(error.ends_with("reads only version 1: use the build of Larch that wrote it"), "{error}");
+    }
+    assert_eq!(store.get(&key, 100).await.unwrap(), text);
+}
+
+#[tokio::test]
 async fn filters_are_compiled_once_and_within_their_memory() {
     let (_, [deletes, _]) = processes();
     // Each takes 10 MB, by estimate.

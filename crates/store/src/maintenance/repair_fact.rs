@@ -34,7 +34,7 @@ pub(super) struct RepairableFact {
     pub(super) is_complete: bool,
 }
 
-/// `None` if the fact must stay, because a newer program may have written it.
+/// `None` if the fact must stay, because another build of Larch may have written it.
 pub(super) async fn read_repairable(
     store: &Store,
     tenant: &TenantId,

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use futures_util::future::{BoxFuture, try_join_all};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use larch_proto::{Partition, SegmentEntry};
-use larch_segment::{DayIndex, DayIndexSources, DayIndexWriter, FormatVersion};
+use larch_segment::{DayIndex, DayIndexSources, DayIndexWriter};
 use larch_types::{SegmentId, TenantId};
 
 use super::day_index::{DayIndexError, MAX_HEAD_BYTES, MAX_UNINDEXED_SEGMENTS};
@@ -55,12 +55,7 @@ pub fn update_day_index<'a>(
 ) -> BoxFuture<'a, Result<DayIndexChange, DayIndexError>> {
     Box::pin(async move {
         let store = segments.catalog().store();
-        let mut candidates = Candidates::new();
-        for entry in live {
-            if entry.format_version > FormatVersion::V1.number() {
-                candidates.insert(entry.id, entry);
-            }
-        }
+        let candidates: Candidates<'_> = live.iter().map(|entry| (entry.id, entry)).collect();
         let mut obsolete = ObjectSizes::new();
         for object in list(store, &Folder::day_index(tenant, day)).await? {
             obsolete.extend(Key::of_day_index(tenant, day, &object.name).map(|key| (key, object.info.size)));

@@ -1,7 +1,7 @@
 //! Creates the catalog entry of a segment.
 
 use larch_proto::{LabelSummary, Partition, SegmentEntry};
-use larch_segment::{Corrupt, Index, LabelTest, Segment, Selector};
+use larch_segment::{Corrupt, FORMAT_VERSION, Index, LabelTest, Segment, Selector};
 use larch_types::Timestamp;
 
 /// Labels with more values have no summary. They usually identify containers or requests, and do not help planners.
@@ -43,7 +43,7 @@ pub fn plain_entry_of(segment: &Segment, object_bytes: u64) -> SegmentEntry {
         embedded: None,
         label_summaries: Vec::new(),
         deletes_applied: provenance.applied_deletes.clone(),
-        format_version: segment.version().number(),
+        format_version: FORMAT_VERSION,
     }
 }
 

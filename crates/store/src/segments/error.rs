@@ -7,7 +7,7 @@ use larch_segment::{Corrupt, OpenError, ReadError};
 use larch_types::{ErrorKind, SegmentId, TenantId};
 
 use crate::catalog::{CatalogError, SegmentPlace};
-use crate::error::{StoreError, repair_advice};
+use crate::error::{StoreError, advice_if_damaged, repair_advice};
 
 /// Cheap to clone, because several callers can wait for the same footer.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -17,7 +17,7 @@ pub enum SegmentError {
     /// The object is missing or truncated.
     #[error("{0}; {advice}", advice = repair_advice(.0.key()))]
     Incomplete(StoreError),
-    #[error("open {key}: {source}; {}", repair_advice(key))]
+    #[error("open {key}: {source}{}", advice_if_damaged(key, source.is_other_format()))]
     Open {
         key: Arc<str>,
         #[source]

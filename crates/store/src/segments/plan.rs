@@ -77,11 +77,11 @@ impl<'a> Overlap<'a> {
             }
             part.add(self.chunk(number, spans, streams));
             if part.bytes >= PART_BYTES {
-                parts.push(std::mem::take(&mut part).finish(entry, self.segment));
+                parts.push(std::mem::take(&mut part).finish(entry));
             }
         }
         if !part.chunks.is_empty() {
-            parts.push(part.finish(entry, self.segment));
+            parts.push(part.finish(entry));
         }
         Ok(parts)
     }
@@ -161,14 +161,8 @@ impl Part {
         self.chunks.push(chunk);
     }
 
-    fn finish(self, entry: &SegmentEntry, segment: &Segment) -> PlannedSegment {
-        PlannedSegment {
-            entry: entry.clone(),
-            // Not that of the entry: an older querier drops it from the entries that it passes on.
-            format_version: segment.version().number().into(),
-            streams: self.streams,
-            chunks: self.chunks,
-        }
+    fn finish(self, entry: &SegmentEntry) -> PlannedSegment {
+        PlannedSegment { entry: entry.clone(), streams: self.streams, chunks: self.chunks }
     }
 }
 

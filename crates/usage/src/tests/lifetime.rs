@@ -118,7 +118,7 @@ fn an_object_of_a_newer_version_is_neither_replaced_nor_called_damaged() {
         assert!(copy_usage(env, (&backup, &store), &mut CopyTotals::default()).await.is_err());
         assert_eq!(store.get(&key, 1000).await.unwrap(), newer);
         let error = check_usage(env, &store).await.unwrap_err().to_string();
-        assert!(error.contains("use a newer Larch"), "{error}");
+        assert!(error.contains("use the build of Larch that wrote it"), "{error}");
     });
 }
 

@@ -1,4 +1,4 @@
-//! Records of the ledger, as protobuf messages. Tags never change, because a new version reads an old ledger.
+//! Records of the ledger, as protobuf messages. To change a tag or its meaning, raise the version of the log format.
 
 use std::collections::BTreeMap;
 

@@ -71,9 +71,6 @@ impl DayStep<'_> {
         let Self { context, tenant, partition, duties, policy, .. } = self;
         let view = context.catalog.view(tenant, partition, Duration::ZERO).await?;
         let sets = view.sets();
-        if duties.owns_tenant {
-            context.old_segments.count(tenant, partition, sets);
-        }
         if duties.owns_day && self.expire(sets).await? {
             return Ok(RemainingWork::Removals);
         }

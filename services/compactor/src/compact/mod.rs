@@ -14,7 +14,6 @@
 //! space     removes the oldest days if a local directory is full
 //! job       gives each tenant its turn, and its part of the parallel merges
 //! lane      moves tenants with slow delete requests to a second job
-//! upgrade   rewrites segments of older formats between rounds
 //! day_index builds and removes the indexes of days, in a job of its own
 //! ```
 //!
@@ -41,7 +40,6 @@ mod stale_labels;
 mod tenant;
 #[cfg(test)]
 mod tests;
-mod upgrade;
 
 pub(crate) use day_index::DayIndexJob;
 pub(crate) use error::CompactError;
@@ -49,7 +47,6 @@ pub(crate) use job::CompactJob;
 pub(crate) use lane::{Lane, SlowTenants};
 pub(crate) use memory::MergeMemory;
 pub(crate) use ownership::LARGE_TENANT;
-pub(crate) use upgrade::{OldSegments, UpgradingJob};
 
 use std::sync::Arc;
 
@@ -57,7 +54,7 @@ use larch_membership::Members;
 use larch_role::TenantLimits;
 use larch_rpc::Transport;
 use larch_runtime::Env;
-use larch_store::{Catalog, Deletes, Segments, Store, WriteVersion};
+use larch_store::{Catalog, Deletes, Segments, Store};
 use larch_types::{ByteSize, NodeId, Span, TenantId};
 
 use crate::metrics::CompactMetrics;
@@ -70,8 +67,6 @@ pub(crate) struct CompactContext {
     pub(crate) store: Store,
     pub(crate) catalog: Catalog,
     pub(crate) segments: Segments,
-    pub(crate) write_version: WriteVersion,
-    pub(crate) old_segments: OldSegments,
     pub(crate) deletes: Deletes,
     /// Age of a delete request at which its rows are removed.
     pub(crate) cancel_period: Span,

@@ -15,7 +15,6 @@
 use larch_membership::ServiceKind;
 use larch_proto::Partition;
 use larch_ring::Ring;
-use larch_segment::FormatVersion;
 use larch_types::{ByteSize, NodeId, RingKey, Span, TenantId};
 
 use super::CompactContext;
@@ -29,8 +28,6 @@ pub(super) struct Ownership {
     node: NodeId,
     /// All compactors, beginning with the owner of the tenant. Empty until one has joined.
     compactors: Vec<NodeId>,
-    /// Compactors that lack segment version 2 ignore tenants that they do not own, so their days would get no work.
-    can_share_days: bool,
 }
 
 /// The work of this compactor on one day.
@@ -38,7 +35,7 @@ pub(super) struct Ownership {
 pub(super) struct Duties {
     /// It merges segments and applies retention.
     pub(super) owns_day: bool,
-    /// It applies delete requests, and rewrites segments of older formats.
+    /// It applies delete requests.
     pub(super) owns_tenant: bool,
 }
 
@@ -47,10 +44,7 @@ impl Ownership {
         let view = context.members.view();
         let ring = Ring::new(view.active(ServiceKind::Compactor).map(|member| member.node));
         let compactors = ring.replicas(RingKey::of(tenant, "", None), usize::MAX);
-        let can_share_days = view
-            .active(ServiceKind::Compactor)
-            .all(|member| member.process.segment_version >= FormatVersion::V2.number());
-        Self { node: context.node, compactors, can_share_days }
+        Self { node: context.node, compactors }
     }
 
     pub(super) fn owns_tenant(&self) -> bool {
@@ -60,7 +54,7 @@ impl Ownership {
     pub(super) fn duties(&self, partition: Partition, is_large: bool) -> Duties {
         let owns_tenant = self.owns_tenant();
         let owns_day = match partition {
-            Partition::Day(day) if is_large && self.can_share_days && !self.compactors.is_empty() => {
+            Partition::Day(day) if is_large && !self.compactors.is_empty() => {
                 let number = day.start().nanos().div_euclid(Span::from_days(1).nanos());
                 self.compactors[number.rem_euclid(self.compactors.len() as i64) as usize] == self.node
             }

@@ -8,7 +8,7 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use larch_engine::HiddenRows;
 use larch_merge::{MergeError, MergeInput, MergeOutput, RowCounts, merge};
 use larch_proto::{Partition, SegmentEntry};
-use larch_segment::{BuiltSegment, FormatVersion, Provenance, Segment};
+use larch_segment::{BuiltSegment, Provenance, Segment};
 use larch_store::{
     Input, Key, LATEST_FACT, RemovedRows, SegmentError, SegmentPlace, embedding_add, entry_of,
 };
@@ -33,8 +33,7 @@ pub(crate) enum Outcome {
     Outrun,
 }
 
-/// Replaces segments by one without hidden rows. A single segment is only replaced if it has hidden rows, or an older
-/// format than the output.
+/// Replaces segments by one without hidden rows. A single segment is only replaced if it has hidden rows.
 pub(crate) async fn replace(
     context: &CompactContext,
     tenant: &TenantId,
@@ -59,10 +58,9 @@ pub(crate) async fn replace(
         siblings: Vec::new(),
         applied_deletes: applied_deletes(entries, &policy.hidden),
     };
-    let version = output_version(context, entries);
     let MergeOutput { segment, counts, deleted } =
-        merge_entries(context, tenant, entries, policy, provenance, version).await?;
-    if counts.hidden == 0 && matches!(entries, [only] if only.format_version == version.number()) {
+        merge_entries(context, tenant, entries, policy, provenance).await?;
+    if counts.hidden == 0 && entries.len() == 1 {
         return Ok(Outcome::Unchanged);
     }
     let upload_started = context.env.clock.monotonic();
@@ -93,12 +91,6 @@ pub(crate) async fn replace(
     }
     info!(%tenant, %partition, segments = entries.len(), read, written, ?counts, ?took, "merged segments");
     Ok(Outcome::Replaced(counts))
-}
-
-/// The format of an input proves that the cluster reads it, even if this process has not learned that yet.
-fn output_version(context: &CompactContext, entries: &[SegmentEntry]) -> FormatVersion {
-    let of_inputs = entries.iter().filter_map(|entry| FormatVersion::from_number(entry.format_version));
-    of_inputs.fold(context.write_version.get(), FormatVersion::max)
 }
 
 /// Records the removed rows for the reports of delete requests.
@@ -164,7 +156,6 @@ async fn merge_entries(
     entries: &[SegmentEntry],
     policy: &RemovalPolicy,
     provenance: Provenance,
-    version: FormatVersion,
 ) -> Result<MergeOutput, CompactError> {
     let calls: Vec<_> = entries.iter().map(|entry| download(context, tenant, entry)).collect();
     let inputs: Vec<MergeInput> = stream::iter(calls).buffered(PARALLEL_DOWNLOADS).try_collect().await?;
@@ -172,9 +163,9 @@ async fn merge_entries(
     let open = policy.open_deletes(entries);
     let hidden = Arc::new(policy.hidden.only(&open));
     let raw_bytes = entries.iter().map(|entry| entry.raw_bytes).sum();
-    let merged = context.lane.compute(&context.env, open, raw_bytes, move |stop| {
-        merge(&inputs, &hidden, provenance, version, stop)
-    });
+    let merged = context
+        .lane
+        .compute(&context.env, open, raw_bytes, move |stop| merge(&inputs, &hidden, provenance, stop));
     merged.await.map_err(|error| match error {
         CompactError::Merge(error) => name_object(tenant, entries, error),
         error => error,

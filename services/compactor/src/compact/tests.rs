@@ -8,7 +8,6 @@ mod parallel;
 mod planning;
 mod retention;
 mod sharing;
-mod upgrade;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -90,8 +89,6 @@ fn compactor(world: &World, keeps_all: bool, members: &Members) -> Compactor {
     };
     let context = CompactContext {
         segments: Segments::new(catalog.clone(), &Default::default(), &registry),
-        write_version: WriteVersion::default(),
-        old_segments: OldSegments::new(&registry),
         deletes: Deletes::new(store.clone(), env.clone()),
         cancel_period: Span::ZERO,
         limits: TenantLimits::new(limits, Default::default()).with_retention(!keeps_all),
@@ -159,8 +156,7 @@ impl Compactor {
         let id = env.new_segment_id();
         let uploader = env.new_node_id();
         let writer = SegmentWriter::new(Provenance::fresh(id, uploader), Effort::Fresh);
-        let bytes: Bytes =
-            builder.write(writer.in_version(self.context.write_version.get())).unwrap().bytes.into();
+        let bytes: Bytes = builder.write(writer).unwrap().bytes.into();
         let segment = Segment::open(&bytes, bytes.len() as u64).unwrap();
         let entry = entry_of(&segment, bytes.len() as u64).unwrap();
         (entry, bytes)

@@ -19,7 +19,7 @@ use larch_proto::{
 use larch_role::{Host, TenantLimits};
 use larch_rpc::{CallContext, CallError, Ingester, LocalTransport, StreamResponse, TenantContext};
 use larch_settings::SharedSettings;
-use larch_store::{Backing, Catalog, Deletes, Segments, Store, StoreOptions, WriteVersion};
+use larch_store::{Backing, Catalog, Deletes, Segments, Store, StoreOptions};
 use larch_telemetry::{Format, Registry};
 use larch_testkit::sim;
 use larch_types::{Address, ErrorKind, NodeId, Timestamp};
@@ -104,7 +104,6 @@ fn build(wanted: TestOptions, world: sim::World) -> TestDistributor {
         local: local.clone(),
         members,
         here: "here:1".parse().unwrap(),
-        write_version: WriteVersion::default(),
     };
     let distributor = Arc::new(Distributor::new(&host, wanted.settings));
     let grpc = grpc::routes(Arc::clone(&distributor), MAX_MESSAGE_BYTES);

@@ -114,12 +114,7 @@ async fn plan_group(
 }
 
 fn without_chunks(entry: &SegmentEntry) -> PlannedSegment {
-    PlannedSegment {
-        entry: entry.clone(),
-        format_version: entry.format_version.into(),
-        streams: Vec::new(),
-        chunks: Vec::new(),
-    }
+    PlannedSegment { entry: entry.clone(), streams: Vec::new(), chunks: Vec::new() }
 }
 
 impl ProbedSegment {

@@ -235,7 +235,7 @@ async fn abandon(cluster: &Cluster, old: NodeId, witness: &str) -> Result<(), Ca
 
 async fn ask(cluster: &Cluster, own: &MemberFile, peer: &NodeStatus) -> Result<CompareResponse, CallError> {
     let absent = || CallError::new(ErrorKind::Unavailable, format!("ingester {} has stopped", peer.node));
-    if peer.progress.is_none() || cluster.identity.info.replication_factor == 1 {
+    if cluster.identity.info.replication_factor == 1 {
         return Ok(CompareResponse { node: peer.node, has_lost_writes: false, adopted: Some(0) });
     }
     let mut attempts = Vec::new();
@@ -277,8 +277,7 @@ pub(super) async fn remember_progress(
 ) -> Result<(), CallError> {
     // Before its comparison, the progress of a member would hide what it has lost.
     let compared = answers.values().filter(|status| status.compared.contains(&node));
-    let seen: BTreeMap<NodeId, LogProgress> =
-        compared.filter_map(|status| Some((status.node, status.progress?))).collect();
+    let seen: BTreeMap<NodeId, LogProgress> = compared.map(|status| (status.node, status.progress)).collect();
     let remember = move |file: &mut MemberFile| {
         if file.node != node {
             return;

@@ -227,7 +227,7 @@ impl Cluster {
             unreachable: self.unreachable(),
             takes_pushes: self.state() == MemberState::Active,
             has_failed_uploads: self.parts.shared.capacity.disk.has_upload_failure(),
-            progress: Some(self.progress()),
+            progress: self.progress(),
             compared: self.comparisons.compared(),
         }
     }

@@ -10,7 +10,7 @@ use futures_util::future::{join_all, select};
 use larch_membership::{MemberState, ServiceKind};
 use larch_proto::{LogProgress, MemberFile, NodeReport, NodeStatus};
 use larch_ring::{Roster, RosterState, quorum};
-use larch_store::{MAX_VIEW_AGE, NodeRecord, Note, RegistryError};
+use larch_store::{MAX_VIEW_AGE, NodeRecord};
 use larch_types::{Address, NodeId};
 use tracing::{error, info, warn};
 
@@ -155,10 +155,6 @@ async fn join(cluster: &Cluster, node: NodeId, answers: &Answers) -> Result<(), 
         cluster.identity.update(move |file| file.is_admitted |= file.node == node).await?;
         info!(%node, ingesters = roster.members().count(), "joined the ring");
     } else {
-        // Otherwise a process that starts later could take this for a cluster of a version without keys.
-        if roster.in_state(RosterState::Registered).next().is_none() {
-            cluster.host.store.write_note(Note::Closed, "closed").await.map_err(RegistryError::Store)?;
-        }
         cluster
             .registry
             .write(NodeRecord::Registered(node), NodeReport { roster, ..NodeReport::default() })

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use larch_rpc::CallError;
 use larch_runtime::Env;
-use larch_segment::{Effort, FormatVersion, Provenance, RowParts, SegmentWriter, Totals, WriteError};
+use larch_segment::{Effort, Provenance, RowParts, SegmentWriter, Totals, WriteError};
 use larch_types::{Day, NodeId, SegmentId, TenantId, Timestamp};
 use larch_wal::Dir;
 
@@ -36,8 +36,6 @@ pub(crate) enum FlushError {
 pub(crate) struct FileOwner<'a> {
     pub(crate) tenant: &'a TenantId,
     pub(crate) node: NodeId,
-    /// The format that the writer uses.
-    pub(crate) version: FormatVersion,
 }
 
 /// Writes and syncs one file for each day. If one fails, none is left. Blocks.
@@ -100,8 +98,7 @@ fn write_file(
     id: SegmentId,
     is_in_file: impl Fn(Timestamp) -> bool,
 ) -> Result<(NewFile, Totals), FlushError> {
-    let writer =
-        SegmentWriter::new(Provenance::fresh(id, owner.node), Effort::Fresh).in_version(owner.version);
+    let writer = SegmentWriter::new(Provenance::fresh(id, owner.node), Effort::Fresh);
     let mut file = NewFile::create(dir, owner.tenant, id)?;
     let append = |piece: &[u8]| file.append(piece).map_err(FlushError::Write);
     let totals = rows.write(is_in_file, writer, append)?;

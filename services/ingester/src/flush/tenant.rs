@@ -65,9 +65,8 @@ async fn flush_rows(
             let metrics = flusher.metrics.clone();
             let tenant = tenant.id.clone();
             let frozen_rows = Arc::clone(&frozen);
-            let version = flusher.shared.write_version.get();
             let write = segment_files.run(move |dir| {
-                let owner = FileOwner { tenant: &tenant, node, version };
+                let owner = FileOwner { tenant: &tenant, node };
                 write_files(dir, &owner, &frozen_rows.rows, &env, &metrics)
             });
             frozen.set_written(write.await??).clone()

@@ -14,7 +14,7 @@ use std::sync::{Arc, OnceLock};
 
 use larch_role::{Host, TenantLimits};
 use larch_runtime::{Env, Scope, StartError};
-use larch_store::{Catalog, Deletes, Store, WriteVersion};
+use larch_store::{Catalog, Deletes, Store};
 use larch_wal::{Dir, LogMetrics, LogSettings, Recovery};
 
 use crate::cluster::{Cluster, Parts};
@@ -72,14 +72,13 @@ pub(crate) struct Setup {
     pub(crate) store: Store,
     pub(crate) catalog: Catalog,
     pub(crate) deletes: Deletes,
-    pub(crate) write_version: WriteVersion,
     pub(crate) metrics: Metrics,
 }
 
 impl Ingester {
     /// Starts the log and the task that applies pushes.
     pub(crate) fn new(setup: Setup, recovery: Recovery, replayed: ReplayResult, scope: &Scope) -> Self {
-        let Setup { env, limits, settings, dir, store, catalog, deletes, write_version, metrics } = setup;
+        let Setup { env, limits, settings, dir, store, catalog, deletes, metrics } = setup;
         let max_memory_bytes = settings.wal.replay_memory_ceiling.as_usize();
         let started = env.clock.now();
         let log_id = recovery.node();
@@ -98,7 +97,7 @@ impl Ingester {
             settings.sealing,
             metrics.seal.clone(),
         );
-        let shared = Arc::new(Shared { env, node, tenants, log, files, capacity, sealer, write_version });
+        let shared = Arc::new(Shared { env, node, tenants, log, files, capacity, sealer });
 
         let hidden = HiddenRowsSource { env: shared.env.clone(), limits: limits.clone(), deletes };
         let writer = Arc::new(Writer::new(

@@ -145,7 +145,6 @@ impl IngesterModule {
             metrics: self.metrics.replay.clone(),
             flush_metrics: self.metrics.flush.clone(),
             log_metrics: self.log_metrics.clone(),
-            write_version: host.write_version.clone(),
             max_memory_bytes: self.settings.wal.replay_memory_ceiling.as_usize(),
         };
         let settings = self.log_settings(dir.space().map_or(0, |space| space.total));
@@ -165,7 +164,6 @@ impl IngesterModule {
             store: host.store.clone(),
             catalog: host.catalog.clone(),
             deletes: host.deletes.clone(),
-            write_version: host.write_version.clone(),
             metrics: self.metrics.clone(),
         };
         let is_damaged = replayed.lost_since.is_some();

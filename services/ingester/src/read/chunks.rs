@@ -18,12 +18,11 @@ pub(super) async fn take(
     request: &ReadRequest,
     selection: &VisibleSelection,
 ) -> Result<CallStream<ReadBatch>, CallError> {
-    let (newest, mut room) = request.chunks.map_or((0, 0), |offer| (offer.format_version, offer.max_bytes));
+    let mut room = request.max_chunk_bytes;
     let mut messages = Vec::new();
     for source in std::mem::take(sources) {
         if room > 0
             && let Some(local) = source.visible_segment(selection)
-            && u32::from(local.segment().version().number()) <= newest
         {
             let plans = plan(tenant, local, request, selection).await?;
             let bytes = plans.iter().flat_map(PlannedSegment::pages).map(|page| u64::from(page.bytes)).sum();

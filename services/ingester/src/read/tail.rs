@@ -67,7 +67,7 @@ pub(super) fn subscribe(
         _ => {}
     }
     let shared = Arc::clone(shared);
-    let head = TailStart { node, position, process_start: Some(shared.node.started) };
+    let head = TailStart { node, position, process_start: shared.node.started };
     let subscription =
         Subscription { shared, node, tenant, listener, filter, changes, has_stopped, has_ended: false };
     Ok(StreamResponse { head, body: missed.chain(subscription.events()).map(Ok).boxed() })

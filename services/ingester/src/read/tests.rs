@@ -6,8 +6,7 @@ use futures_util::StreamExt;
 use larch_engine::{DeletedRows, HiddenRows};
 use larch_limits::{LimitsSettings, Retention};
 use larch_proto::{
-    ChunkOffer, CountedLabels, Direction, LabelsQuery, ReadBatch, ReadRequest, RowBatch, Selection,
-    WalPosition,
+    CountedLabels, Direction, LabelsQuery, ReadBatch, ReadRequest, RowBatch, Selection, WalPosition,
 };
 use larch_segment::{Provenance, RowParts};
 use larch_types::{
@@ -187,14 +186,14 @@ fn sealed_rows_are_sent_as_chunks_if_the_caller_can_use_them() {
     let pushes = [vec![(APPS[0], 2, "old")], vec![(APPS[0], 5, "new")], vec![(APPS[0], 6, "plain")]];
     let tenant = sealed_tenant(&pushes, &[0, 1]);
     // Returns the size of each message with chunks, and the number of sources that are left for rows.
-    let send = |format_version, max_bytes, text, hidden| {
+    let send = |max_chunk_bytes, text, hidden| {
         let request = ReadRequest {
             selection: selection(&[], 0, 10),
             needles: vec![needle(text)],
             direction: Direction::Forward,
             limit: 0,
             deletes_known: Vec::new(),
-            chunks: Some(ChunkOffer { format_version, max_bytes }),
+            max_chunk_bytes,
         };
         let mut sources = sources(&tenant);
         let selection = VisibleSelection::new(compile_selection(&request.selection).unwrap(), hidden);
@@ -205,12 +204,11 @@ fn sealed_rows_are_sent_as_chunks_if_the_caller_can_use_them() {
         let batches = wait(chunks::take(&tenant.id, &mut sources, &request, &selection)).unwrap();
         (wait(batches.map(size).collect::<Vec<u64>>()), sources.len())
     };
-    let (sizes, left) = send(2, u64::MAX, "", HiddenRows::default());
+    let (sizes, left) = send(u64::MAX, "", HiddenRows::default());
     assert_eq!((sizes.len(), left), (2, 1));
-    assert_eq!(send(2, sizes[0] + 1, "", HiddenRows::default()), (vec![sizes[0]], 2), "too many bytes");
-    assert_eq!(send(1, u64::MAX, "", HiddenRows::default()), (vec![], 3), "an older format");
-    assert_eq!(send(2, u64::MAX, "", hidden(3)), (vec![sizes[1]], 2), "expired rows");
-    assert_eq!(send(2, u64::MAX, "absent", HiddenRows::default()), (vec![], 1), "the filter");
+    assert_eq!(send(sizes[0] + 1, "", HiddenRows::default()), (vec![sizes[0]], 2), "too many bytes");
+    assert_eq!(send(u64::MAX, "", hidden(3)), (vec![sizes[1]], 2), "expired rows");
+    assert_eq!(send(u64::MAX, "absent", HiddenRows::default()), (vec![], 1), "the filter");
 }
 
 /// Several chunks and several batches, with times that go up and down.

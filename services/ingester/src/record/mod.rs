@@ -17,7 +17,8 @@
 //! | 6 | attempt | a push in a cluster: the compressed `Attempt` that the ingester received |
 //! | 7 | settlement | attempts that need no backup any more, and the segments with their rows |
 //!
-//! The main log has the kinds 1 to 6, and the backup log has 6 and 7.
+//! The main log has the kinds 1 to 6, and the backup log has 6 and 7. Replay takes a record that it cannot decode for
+//! damage, so a change of these bytes needs a new version of the log format in `larch_wal`.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use larch_proto::{
@@ -27,7 +28,6 @@ use larch_runtime::BufferPool;
 use larch_types::{InvalidTenant, SegmentId, TenantId};
 use prost::Message;
 
-/// Never reuse the number of a removed kind: old logs may have it.
 const PUSH: u8 = 1;
 const FLUSH: u8 = 2;
 const HAND_OVER: u8 = 3;
@@ -96,7 +96,7 @@ pub(crate) struct UploadStartRecord {
 /// Why a record with a valid checksum cannot be decoded.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RecordError {
-    #[error("unknown record kind {0}: a newer version wrote it")]
+    #[error("unknown record kind {0}")]
     Kind(u8),
     #[error("the record is too short")]
     Short,

@@ -17,7 +17,6 @@ use bytes::Bytes;
 use larch_proto::{AppendRequest, WalPosition};
 use larch_role::TenantLimits;
 use larch_runtime::{Env, StartError};
-use larch_store::WriteVersion;
 use larch_types::{StreamId, TenantId, Timestamp};
 use larch_wal::{Dir, LogMetrics, LogSettings, Position, Recovery};
 use tracing::{error, info};
@@ -35,7 +34,6 @@ pub(crate) use metrics::ReplayMetrics;
 pub(crate) struct Replay {
     pub(crate) env: Env,
     pub(crate) limits: TenantLimits,
-    pub(crate) write_version: WriteVersion,
     pub(crate) metrics: ReplayMetrics,
     pub(crate) flush_metrics: FlushMetrics,
     pub(crate) log_metrics: LogMetrics,

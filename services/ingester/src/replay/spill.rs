@@ -57,7 +57,7 @@ impl<'a> Spill<'a> {
     fn flush(&self, replay: &Replay, tenant: &Tenant) -> Result<(), FlushError> {
         let clock = &replay.env.clock;
         let metrics = &replay.flush_metrics;
-        let owner = FileOwner { tenant: &tenant.id, node: self.node, version: replay.write_version.get() };
+        let owner = FileOwner { tenant: &tenant.id, node: self.node };
         tenant.rows.freeze();
         while let Some(frozen) = tenant.rows.oldest_frozen() {
             let started = clock.monotonic();

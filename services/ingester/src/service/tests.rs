@@ -10,7 +10,7 @@ use larch_proto::Direction;
 use larch_role::TenantLimits;
 use larch_rpc::Deadline;
 use larch_runtime::Scope;
-use larch_store::{Backing, Catalog, Deletes, Store, StoreOptions, WriteVersion};
+use larch_store::{Backing, Catalog, Deletes, Store, StoreOptions};
 use larch_telemetry::{Namespace, Registry};
 use larch_testkit::sim::{World, run};
 use larch_types::{ByteSize, RequestId, TenantId, TraceContext};
@@ -85,7 +85,6 @@ fn try_start(
         flush_metrics: metrics.flush.clone(),
         log_metrics: LogMetrics::new(&registry, &world.env),
         max_memory_bytes: memory_bytes,
-        write_version: WriteVersion::default(),
     };
     let dir: Arc<dyn larch_wal::Dir> = Arc::new(world.wal_dir.clone());
     let (recovery, replayed) = replay.run(&dir, log)?;
@@ -100,7 +99,6 @@ fn try_start(
         store: store.clone(),
         catalog: Catalog::new(store.clone(), world.env.clone(), &registry),
         deletes: Deletes::new(store.clone(), world.env.clone()),
-        write_version: WriteVersion::default(),
         metrics,
     };
     let scope = Scope::default();
@@ -127,7 +125,7 @@ async fn rows(service: &IngesterService) -> Result<BTreeMap<String, u32>, CallEr
         direction: Direction::Forward,
         limit: 0,
         deletes_known: Vec::new(),
-        chunks: None,
+        max_chunk_bytes: 0,
     };
     let mut answer = service.read(context(), request).await?.body;
     let mut lines = BTreeMap::new();
@@ -151,7 +149,7 @@ async fn rows_in_order(
         direction,
         limit,
         deletes_known: Vec::new(),
-        chunks: None,
+        max_chunk_bytes: 0,
     };
     let mut answer = service.read(context(), request).await?.body;
     let mut rows = Vec::new();

@@ -8,7 +8,6 @@ pub(crate) mod node;
 use std::sync::Arc;
 
 use larch_runtime::{Env, Scope};
-use larch_store::WriteVersion;
 
 use crate::seal::Sealer;
 use crate::segment_file::SegmentFiles;
@@ -25,7 +24,6 @@ pub(crate) struct Shared {
     pub(crate) files: Arc<SegmentFiles>,
     pub(crate) capacity: Capacity,
     pub(crate) sealer: Sealer,
-    pub(crate) write_version: WriteVersion,
 }
 
 /// Runs a task, and drops it at any of its awaits when the scope is cancelled.

@@ -37,7 +37,7 @@ pub(super) fn rewrite(
     id: SegmentId,
 ) -> Result<BuiltSegment, RewriteError> {
     let provenance = Provenance { id, ..segment.provenance().clone() };
-    let mut writer = SegmentWriter::new(provenance, Effort::Fresh).in_version(segment.version());
+    let mut writer = SegmentWriter::new(provenance, Effort::Fresh);
     let mut decoder = Decoder::new();
     let mut current = None;
     let read = |error: Corrupt| RewriteError::Read(error.into());

@@ -108,7 +108,7 @@ async fn wait(client: &Client, timeout: Span) -> Result<Ring, Failure> {
     loop {
         let (blockers, failure): (_, fn(String) -> Failure) = match read_ring(client).await {
             Ok(Ring { blockers: None, .. }) => {
-                return refuse("the server is not part of a cluster, or too old for --wait");
+                return refuse("the server is not part of a cluster");
             }
             Ok(Ring { replication_factor: 1, .. }) => {
                 return refuse("with common.replication_factor 1, no zone can be stopped safely");

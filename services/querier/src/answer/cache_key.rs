@@ -93,9 +93,8 @@ async fn hash_read(
     if Expiry::now(context, &tenant.tenant).reaches(read.start) {
         return Ok(false);
     }
-    let mut answers = context
-        .read_tenant(&tenant.tenant, &Read { limit: 1, ..read.clone() }, selection.clone(), None)
-        .await?;
+    let mut answers =
+        context.read_tenant(&tenant.tenant, &Read { limit: 1, ..read.clone() }, selection.clone(), 0).await?;
     for answer in &mut answers {
         if holds_rows(&mut answer.answer).await? {
             return Ok(false);

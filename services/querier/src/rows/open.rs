@@ -8,11 +8,8 @@ use std::sync::Arc;
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 use larch_membership::ServiceKind;
-use larch_proto::{
-    ChunkOffer, Direction, PlanScope, PlannedSegment, ReadBatch, ReadHead, ReadRequest, Selection,
-};
+use larch_proto::{Direction, PlanScope, PlannedSegment, ReadBatch, ReadHead, ReadRequest, Selection};
 use larch_rpc::{CallError, StreamResponse};
-use larch_segment::FORMAT_VERSION;
 use larch_types::{NodeId, TenantId};
 
 use super::chunks::{Reader, ReceivedPages};
@@ -105,7 +102,7 @@ impl<'a> TenantRead<'a> {
 impl QueryContext {
     /// Opens the reads and merges all of their rows.
     pub(crate) async fn open(&self, reads: &[Read]) -> Result<OpenRows, CallError> {
-        let tenant_reads = self.read_ingesters(reads, None).await?;
+        let tenant_reads = self.read_ingesters(reads, 0).await?;
         let plan_calls = tenant_reads.iter().map(|one| one.plan_call(self)).collect();
         let (plans, totals) = self.plan_all(plan_calls).await?;
         let mut sources = Vec::new();
@@ -127,7 +124,7 @@ impl QueryContext {
 
     /// Opens the reads, but leaves the planned chunks to the caller.
     pub(crate) async fn open_sources(&self, reads: &[Read]) -> Result<OpenSources, CallError> {
-        let mut tenant_reads = self.read_ingesters(reads, Some(self.chunk_offer(reads))).await?;
+        let mut tenant_reads = self.read_ingesters(reads, self.max_chunk_bytes(reads)).await?;
         let plan_calls = tenant_reads.iter().map(|one| one.plan_call(self)).collect();
         let (plans, mut totals) = self.plan_all(plan_calls).await?;
         let mut segments_by_read: Vec<Vec<TenantSegments>> = reads.iter().map(|_| Vec::new()).collect();
@@ -163,11 +160,10 @@ impl QueryContext {
     }
 
     /// Chunks of ingesters stay in memory until the query ends, so all answers share a part of its budget.
-    fn chunk_offer(&self, reads: &[Read]) -> ChunkOffer {
+    fn max_chunk_bytes(&self, reads: &[Read]) -> u64 {
         let answers =
             self.deps.members.view().of(ServiceKind::Ingester).count() * self.tenants.len() * reads.len();
-        let max_bytes = self.memory.limit().as_u64() / CHUNK_SHARE / answers.max(1) as u64;
-        ChunkOffer { format_version: FORMAT_VERSION.into(), max_bytes }
+        self.memory.limit().as_u64() / CHUNK_SHARE / answers.max(1) as u64
     }
 
     fn merge(&self, sources: Vec<Source>, direction: Direction, segments: SegmentTotals) -> MergedRows {
@@ -180,7 +176,7 @@ impl QueryContext {
     async fn read_ingesters<'a>(
         &'a self,
         reads: &'a [Read],
-        chunks: Option<ChunkOffer>,
+        max_chunk_bytes: u64,
     ) -> Result<Vec<TenantRead<'a>>, CallError> {
         // Each read has a copy of its tenant's policy.
         let policies = self.tenants.iter().filter_map(|tenant| tenant.policy.selectors());
@@ -199,7 +195,7 @@ impl QueryContext {
                 };
                 let tenant = &tenant.tenant;
                 calls.push(async move {
-                    let answers = self.read_tenant(tenant, read, selection.clone(), chunks).await?;
+                    let answers = self.read_tenant(tenant, read, selection.clone(), max_chunk_bytes).await?;
                     Ok::<_, CallError>(TenantRead { number, read, tenant, selection, answers })
                 });
             }
@@ -216,7 +212,7 @@ impl QueryContext {
         tenant: &TenantId,
         read: &Read,
         selection: Selection,
-        chunks: Option<ChunkOffer>,
+        max_chunk_bytes: u64,
     ) -> Result<Vec<ReadAnswer>, CallError> {
         let request = ReadRequest {
             selection,
@@ -225,7 +221,7 @@ impl QueryContext {
             limit: read.limit,
             deletes_known: Vec::new(),
             // The first few rows are smaller than their chunks.
-            chunks: chunks.filter(|_| read.limit == 0),
+            max_chunk_bytes: if read.limit == 0 { max_chunk_bytes } else { 0 },
         };
         self.ask_ingesters(tenant, &request, |ingester, call, request| async move {
             ingester.read(call, request).await

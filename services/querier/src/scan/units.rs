@@ -25,7 +25,7 @@ pub(super) struct Unit {
 
 impl Unit {
     pub(super) fn is_light(&self) -> bool {
-        self.chunks.iter().all(|chunk| chunk.needed.is_light(&chunk.place.directory))
+        self.chunks.iter().all(|chunk| chunk.needed.is_light())
     }
 }
 

@@ -158,7 +158,7 @@ async fn forward(
     let point = |position: WalPosition| WalPoint {
         node,
         position: position.max(covered.unwrap_or_default()),
-        process_start: head.process_start,
+        process_start: Some(head.process_start),
     };
     *last = Some(point(head.position));
     while let Some(event) = body.try_next().await? {

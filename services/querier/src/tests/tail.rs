@@ -108,8 +108,11 @@ impl Tail for FakeTail {
         let live =
             unfold(receiver, |mut receiver| async { receiver.recv().await.map(|next| (next, receiver)) });
         self.subscribed.send_modify(|subscribed| *subscribed += 1);
-        let head =
-            TailStart { node: self.ingester.node, position: WalPosition(position), process_start: None };
+        let head = TailStart {
+            node: self.ingester.node,
+            position: WalPosition(position),
+            process_start: Timestamp::EPOCH,
+        };
         Ok(StreamResponse { head, body: futures_util::stream::iter(missed).chain(live).map(Ok).boxed() })
     }
 }

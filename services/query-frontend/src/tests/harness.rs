@@ -20,7 +20,7 @@ use larch_role::{Host, TenantLimits};
 use larch_rpc::{CallContext, CallError, Deadline, LocalTransport, WorkQueue};
 use larch_runtime::{Module, Scope};
 use larch_settings::SharedSettings;
-use larch_store::{Backing, Catalog, Deletes, Segments, Store, StoreOptions, WriteVersion};
+use larch_store::{Backing, Catalog, Deletes, Segments, Store, StoreOptions};
 use larch_telemetry::{Format, Registry};
 use larch_testkit::sim;
 use larch_types::{Address, NodeId, RequestId, TraceContext};
@@ -96,7 +96,6 @@ fn build(options: TestOptions, world: sim::World) -> TestFrontend {
         local,
         members: Members::default(),
         here: "here:1".parse().expect("an address"),
-        write_version: WriteVersion::default(),
     };
     let service = with_config(options.config).build(&host).expect("a frontend");
     let scope = Scope::default();

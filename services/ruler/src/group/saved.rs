@@ -263,7 +263,10 @@ fn restored_status(
 ) -> Result<(GroupStatus, LastSave), String> {
     let document: Document = serde_json::from_slice(bytes).map_err(|error| error.to_string())?;
     if document.version != VERSION {
-        return Err(format!("version {} is unknown", document.version));
+        return Err(format!(
+            "it has version {}, but this program reads only version {VERSION}: its alerts start again",
+            document.version
+        ));
     }
     let mut by_rule: BTreeMap<String, Vec<(Labels, ActiveAlert)>> = BTreeMap::new();
     let states = document.alerts.iter().map(|alert| alert.state.clone()).collect();

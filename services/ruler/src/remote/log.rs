@@ -264,7 +264,7 @@ enum Entry {
     Sent(Position),
 }
 
-/// `None` for a record of another version.
+/// `None` for an invalid record.
 fn read(position: Position, record: &[u8]) -> Option<Entry> {
     let (kind, rest) = record.split_first()?;
     match *kind {

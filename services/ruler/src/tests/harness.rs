@@ -17,7 +17,7 @@ use larch_role::{Host, Role, TenantLimits};
 use larch_rpc::{CallError, LocalTransport, Pushes, Queries, TenantContext};
 use larch_runtime::{Module, Scope, StopPhase};
 use larch_settings::SharedSettings;
-use larch_store::{Backing, Catalog, Deletes, Segments, Store, StoreOptions, WriteVersion};
+use larch_store::{Backing, Catalog, Deletes, Segments, Store, StoreOptions};
 use larch_telemetry::Registry;
 use larch_testkit::sim;
 use larch_types::{Address, ErrorKind, NodeId, Timestamp};
@@ -114,7 +114,6 @@ impl TestCluster {
             local: self.local.clone(),
             members: self.members.clone(),
             here: address.parse().unwrap(),
-            write_version: WriteVersion::default(),
         };
         let service = with_config(config).build(&host).unwrap();
         let scope = Scope::default();

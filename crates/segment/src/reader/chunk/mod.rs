@@ -21,7 +21,7 @@ use crate::page::optional::{self, OptionalTexts};
 use crate::page::runs::{self, StreamRun};
 use crate::page::shapes::Shapes;
 use crate::page::stamps::{self, Stamps};
-use crate::page::{lengths, times, version1};
+use crate::page::{lengths, times};
 use crate::reader::fields::Fields;
 use crate::reader::metadata::Rest;
 use crate::row::RowIdentity;
@@ -72,8 +72,7 @@ pub struct Chunk {
     shapes: OnceLock<Shapes>,
     columns: OnceLock<Vec<OnceLock<OptionalTexts>>>,
     rest: OnceLock<Rest>,
-    /// `None` unless the lines are in columns.
-    head: OnceLock<Option<(StoredColumn, Pages)>>,
+    head: OnceLock<(StoredColumn, Pages)>,
     lines: OnceLock<Texts>,
 }
 
@@ -172,13 +171,7 @@ impl Chunk {
         if let Source::Memory(batch) = &self.source {
             return Ok(batch.lines());
         }
-        let lines = once(&self.lines, || match self.head(decoder)? {
-            Some(head) => self.rebuild(head, None, decoder),
-            None => {
-                Ok(version1::lines::decode(self.page(Column::Lines)?, self.rows(), Section::Lines, decoder)?)
-            }
-        });
-        lines.map(Texts::view)
+        once(&self.lines, || self.rebuild(self.head(decoder)?, None, decoder)).map(Texts::view)
     }
 
     /// Some of the lines. If they are few, the others are not rebuilt. `rows` must ascend. Panics if a row does not exist.
@@ -212,9 +205,12 @@ impl Chunk {
         Ok(self.lines(decoder)?.rows_with(&text.finder, text.ignores_case))
     }
 
-    /// The lines as skeletons and columns. `None` for rows in memory, and in version 1.
+    /// The lines as skeletons and columns. `None` for rows in memory.
     pub fn fields(&self, decoder: &mut Decoder) -> Result<Option<Fields<'_>>, ReadError> {
-        let Some((lines, pages)) = self.head(decoder)? else { return Ok(None) };
+        if matches!(self.source, Source::Memory(_)) {
+            return Ok(None);
+        }
+        let (lines, pages) = self.head(decoder)?;
         let (skeletons, columns) = lines.templates().ok_or(NO_SKELETONS)?;
         let of_rows = skeletons.codes(pages, decoder)?;
         let times = self.times_for(lines)?;
@@ -230,11 +226,11 @@ impl Chunk {
         missing.map_or(Ok(()), |column| Err(ReadError::NotFetched(column.section())))
     }
 
-    /// Length of each line. Chunks without a page of lengths need their lines for it.
-    pub fn lengths(&self, decoder: &mut Decoder) -> Result<&[u32], ReadError> {
-        let lengths = once(&self.lengths, || match self.optional_page(Column::Lengths)? {
-            Some(page) => Ok::<_, ReadError>(lengths::decode(page, self.rows())?),
-            None => Ok(self.lines(decoder)?.iter().map(|line| line.len() as u32).collect()),
+    /// Length of each line.
+    pub fn lengths(&self) -> Result<&[u32], ReadError> {
+        let lengths = once(&self.lengths, || match &self.source {
+            Source::Memory(batch) => Ok(batch.lines().iter().map(|line| line.len() as u32).collect()),
+            Source::Pages { .. } => Ok(lengths::decode(self.page(Column::Lengths)?, self.rows())?),
         });
         lengths.map(Vec::as_slice)
     }
@@ -255,9 +251,9 @@ impl Chunk {
         Ok(RowIdentity::of(stream, time, line, metadata.into_iter()))
     }
 
-    fn head(&self, decoder: &mut Decoder) -> Result<Option<&(StoredColumn, Pages)>, ReadError> {
-        let head = once(&self.head, || {
-            let Some(head) = self.optional_page(Column::Head)? else { return Ok(None) };
+    fn head(&self, decoder: &mut Decoder) -> Result<&(StoredColumn, Pages), ReadError> {
+        once(&self.head, || {
+            let head = self.page(Column::Head)?;
             let if_fetched = |column| match self.optional_page(column) {
                 Ok(page) => Ok(Some(page.cloned().unwrap_or_default())),
                 Err(ReadError::NotFetched(_)) => Ok(None),
@@ -268,17 +264,17 @@ impl Chunk {
                 Pages::new(head, if_fetched(Column::Narrow)?, if_fetched(Column::Wide)?, Section::Lines);
             let lines = StoredColumn::open(&pages, self.rows())?;
             lines.templates().ok_or(NO_SKELETONS)?;
-            Ok::<_, ReadError>(Some((lines, pages)))
-        });
-        head.map(Option::as_ref)
+            Ok((lines, pages))
+        })
     }
 
-    /// `None` also once all lines are rebuilt, because they are then the faster way.
+    /// `None` for rows in memory, and once all lines are rebuilt, because they are then the faster way.
     fn head_before_rebuild(
         &self,
         decoder: &mut Decoder,
     ) -> Result<Option<&(StoredColumn, Pages)>, ReadError> {
-        if self.lines.get().is_some() { Ok(None) } else { self.head(decoder) }
+        let has_lines = matches!(self.source, Source::Memory(_)) || self.lines.get().is_some();
+        if has_lines { Ok(None) } else { self.head(decoder).map(Some) }
     }
 
     fn times_for(&self, column: &StoredColumn) -> Result<&[i64], ReadError> {

@@ -1,5 +1,4 @@
-//! Encoding of facts: written facts are read unchanged, damaged ones are refused, and files of every
-//! version stay readable.
+//! Encoding of facts: written facts are read unchanged, and damaged ones are refused.
 
 use std::path::PathBuf;
 
@@ -49,7 +48,7 @@ fn facts_come_back() {
 }
 
 #[test]
-fn ids_that_earlier_versions_did_not_write_come_back() {
+fn ids_of_other_facts_come_back() {
     let ids = [FactId::from_u128(3), FactId::from_u128(4)];
     let add = fact(11, FactBody::Add { entries: vec![entry(1, 0)], earlier: ids.to_vec() });
     let sets = CatalogSets::default();
@@ -86,7 +85,6 @@ fn truncations_and_flipped_bits_are_noticed() {
         for bit in 0..own * 8 {
             let mut flipped = bytes.clone();
             flipped[bit / 8] ^= 1 << (bit % 8);
-            // The zero field of the header is reserved for later versions. The checksum covers it.
             assert!(Fact::decode(fact.name(), &flipped).is_err(), "bit {bit}");
         }
     }
@@ -98,10 +96,11 @@ fn refuses_what_is_not_what_its_name_says() {
     for name in [snap().name(), FactName { id: FactId::from_u128(1), ..swap().name() }] {
         assert_eq!(Fact::decode(name, &bytes), Err(DecodeError::Name(swap().name().to_string())));
     }
-    let mut later = bytes.clone();
-    later[8] = 2;
-    let text = Fact::decode(swap().name(), &later).unwrap_err().to_string();
-    assert_eq!(text, "it has version 2, but this program only reads version 1");
+    for version in [1, 3] {
+        let mut other = bytes.clone();
+        other[8] = version;
+        assert_eq!(Fact::decode(swap().name(), &other), Err(DecodeError::Version(version.into())));
+    }
     assert_eq!(Fact::decode(swap().name(), b"something else, of some length"), Err(DecodeError::Magic));
 }
 
@@ -140,24 +139,6 @@ fn refuses_entries_that_cannot_be() {
 }
 
 #[test]
-fn a_later_version_may_say_more_of_an_entry() {
-    let entry = SegmentEntry { format_version: 2, ..entry(1, 0) };
-    let fact = fact(11, FactBody::Add { entries: vec![entry], earlier: Vec::new() });
-    let mut bytes = fact.encode();
-    let body = bytes.len() - HEADER_BYTES - CHECKSUM_BYTES;
-    bytes.truncate(HEADER_BYTES + body);
-    bytes.extend_from_slice(b"more");
-    let at = HEADER_BYTES + ID_BYTES + TEXT_BYTES + partition().to_string().len() + 4;
-    for (place, more) in [(12, 4), (at, 4)] {
-        let length = u32::from_le_bytes(bytes[place..place + 4].try_into().unwrap()) + more;
-        bytes[place..place + 4].copy_from_slice(&length.to_le_bytes());
-    }
-    let checksum = xxh3_64(&bytes);
-    bytes.extend_from_slice(&checksum.to_le_bytes());
-    assert_eq!(Fact::decode(fact.name(), &bytes), Ok(fact));
-}
-
-#[test]
 fn no_bytes_break_the_reader() {
     let swap = swap().encode();
     let snap = snap().encode();
@@ -193,15 +174,22 @@ proptest! {
     }
 }
 
-/// Files are named after their content and never change. A new version gets its own folder.
+/// Other bytes need a new version of the format. Delete the files then, and this test writes them again.
 #[test]
-fn files_of_every_version_are_read() {
-    let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("testdata/catalog/v1");
+fn sample_files_are_read() {
+    let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("testdata/catalog");
     let (add, add_bytes) = add();
+    let mut created = Vec::new();
     for (fact, bytes) in [(add, add_bytes), (swap(), swap().encode()), (snap(), snap().encode())] {
         let path = folder.join(fact.name().to_string());
-        let kept = std::fs::read(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
+        if !path.try_exists().unwrap() {
+            std::fs::create_dir_all(&folder).unwrap();
+            std::fs::write(&path, &bytes).unwrap();
+            created.push(path.clone());
+        }
+        let kept = std::fs::read(&path).unwrap();
         assert_eq!(Fact::decode(fact.name(), &kept), Ok(fact.clone()), "{}", path.display());
         assert!(kept == bytes, "{} is written otherwise now", path.display());
     }
+    assert!(created.is_empty(), "{created:?} were missing and have been created: commit them");
 }

@@ -1,4 +1,4 @@
-//! The format of a slab. Other versions must either read it or ignore it.
+//! The format of a slab.
 
 use super::super::entry::{EntryKey, encode_range, encode_removed};
 use super::super::slab::{Row, encode_header, encode_table, find_entries, number_of, slab_name};

@@ -189,8 +189,8 @@ fn the_future_is_refused_by_name() {
     let refused = recover(Arc::new(dir), small_files(), &Env::system()).unwrap_err();
     assert_eq!(
         refused.to_string(),
-        "00000000000000000007.wal has version 2 of the log format, but this program only reads versions up to 1: use the \
-         program that wrote it, or a newer one"
+        "00000000000000000007.wal has version 2 of the log format, but this program reads only version 1: use the \
+         build of Larch that wrote it"
     );
 }
 

@@ -146,6 +146,42 @@ fn a_damaged_segment_is_named_and_stops_nothing_else() {
     });
 }
 
+#[test]
+fn objects_of_other_versions_are_named_and_kept() {
+    run(1, async |world: World| {
+        let writer = compactor(&world, true, &Members::default());
+        let with_segment = writer.fill_day(3, 4).await;
+        let with_fact = writer.fill_day(2, 4).await;
+        let place = SegmentPlace::of(&tenant(), &with_segment[0]);
+        // The version is 36 bytes before the end of a segment, and 8 bytes after the start of a fact.
+        writer.flip(&place.key, place.offset + place.bytes - 36).await;
+        let fact = writer.first_fact(with_fact[0].partition).await;
+        writer.flip(&fact, 8).await;
+
+        let mut one = compactor(&world, true, &Members::default());
+        let day = with_segment[0].partition;
+        let policy = Arc::default();
+        let merged = crate::compact::run::replace(&one.context, &tenant(), day, &with_segment, &policy).await;
+        let view = one.context.catalog.view(&tenant(), with_fact[0].partition, Duration::ZERO).await;
+        for text in [merged.unwrap_err().to_string(), view.map(drop).unwrap_err().to_string()] {
+            let end =
+                "version 3, but this program reads only version 2: use the build of Larch that wrote it";
+            assert!(text.ends_with(end), "{text}");
+        }
+        for _ in 0..4 {
+            one.compact().await;
+            one.sweep().await;
+            world.env.sleep(24 * HOUR).await;
+        }
+        assert!(one.live(day).await.contains(&with_segment[0]));
+        let mut keys = vec![place.key, fact];
+        keys.extend(with_fact.iter().map(|entry| SegmentPlace::of(&tenant(), entry).key));
+        for key in keys {
+            one.context.store.get(&key, 1 << 20).await.unwrap();
+        }
+    });
+}
+
 /// Merging the wrong rows would remove the last trace of the right ones.
 #[test]
 fn an_object_with_another_segment_is_not_merged() {

@@ -40,7 +40,7 @@ impl Compactor {
     }
 }
 
-/// An older version has accepted these requests.
+/// A restore has stored these requests.
 #[test]
 fn requests_that_cannot_be_compiled_are_set_aside() {
     run(1, async |world: World| {

@@ -1,6 +1,5 @@
 //! Compactors share the days of a large tenant, and its delete requests still cover all days.
 
-use larch_membership::ProcessInfo;
 use larch_store::NewDelete;
 use larch_types::DeleteRequestId;
 
@@ -18,12 +17,7 @@ struct Pair {
 
 impl Pair {
     async fn start(world: &World, large_tenant: ByteSize) -> Self {
-        Self::announcing(world, large_tenant, 2).await
-    }
-
-    async fn announcing(world: &World, large_tenant: ByteSize, segment_version: u16) -> Self {
-        let members = || Members::of_process(ProcessInfo { segment_version, ..ProcessInfo::default() });
-        let [mut owner, mut helper] = [(); 2].map(|()| compactor(world, false, &members()));
+        let [mut owner, mut helper] = [(); 2].map(|()| compactor(world, false, &Members::default()));
         let nodes = [owner.context.node, helper.context.node];
         for one in [&mut owner, &mut helper] {
             one.context.large_tenant = large_tenant;
@@ -82,13 +76,11 @@ impl Compactor {
 }
 
 #[test]
-fn only_new_compactors_share_and_only_large_tenants() {
+fn compactors_share_only_large_tenants() {
     let any_size = ByteSize::bytes(0);
-    for (large_tenant, version, days_of_helper) in
-        [(LARGE_TENANT, 2, 0), (any_size, 2, DAYS / 2), (any_size, 0, 0)]
-    {
+    for (large_tenant, days_of_helper) in [(LARGE_TENANT, 0), (any_size, DAYS / 2)] {
         run(1, async |world: World| {
-            let Pair { mut owner, mut helper, .. } = Pair::announcing(&world, large_tenant, version).await;
+            let Pair { mut owner, mut helper, .. } = Pair::start(&world, large_tenant).await;
             owner.compact().await;
             assert_eq!(owner.live_segments(&tenant()).await, DAYS + days_of_helper);
             helper.compact().await;

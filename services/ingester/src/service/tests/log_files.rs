@@ -54,27 +54,3 @@ fn rows_in_memory_survive_a_deleted_log() {
     });
     result.unwrap();
 }
-
-/// A push as earlier versions logged it: with two replica sets, and with the fields `write_shard` and `replica_set`.
-const OLD_PUSH: [&[u8]; 6] = [
-    b"\x01\x04acme",
-    b"\x0a\x10push-stamp-16-by",
-    b"\x12\x12\x0a\x10first-replica-id\x12\x12\x0a\x10other-replica-id",
-    b"\x22\x1f\x0a\x09{app=\"a\"}",
-    b"\x10\x07\x18\x01",
-    b"\x22\x0e\x09\x05\0\0\0\0\0\0\0\x12\x03old",
-];
-
-#[test]
-fn a_push_with_retired_fields_is_replayed() {
-    run(1, |world| async move {
-        let limits = limits(|_| {});
-        let node = start(&world, SyncMode::Always, &limits, usize::MAX);
-        node.ingester.shared.log.write(OLD_PUSH.concat().into()).await.unwrap();
-        world.wal_dir.power_cut();
-        drop(node.scope.close(Duration::from_secs(1)).await);
-        let node = start(&world, SyncMode::Always, &limits, usize::MAX);
-        let rows = rows_in_order(&node.service, Direction::Forward, 0).await.unwrap();
-        assert_eq!(rows, [(5, "old".to_owned())]);
-    });
-}

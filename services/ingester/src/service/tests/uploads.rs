@@ -44,7 +44,7 @@ async fn read(node: &TestNode) -> (ReadHead, BTreeMap<String, u32>) {
         direction: Direction::Forward,
         limit: 0,
         deletes_known: Vec::new(),
-        chunks: None,
+        max_chunk_bytes: 0,
     };
     let mut answer = node.service.read(context(), request).await.unwrap();
     let mut lines = BTreeMap::new();

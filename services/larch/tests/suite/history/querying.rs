@@ -16,7 +16,7 @@ use larch_role::{Host, TenantLimits};
 use larch_rpc::{CallContext, CallError, CallStream, LocalTransport, WorkQueue};
 use larch_runtime::{Env, Scope};
 use larch_settings::SharedSettings;
-use larch_store::{Backing, Catalog, Deletes, Segments, Store, StoreOptions, WriteVersion};
+use larch_store::{Backing, Catalog, Deletes, Segments, Store, StoreOptions};
 use larch_telemetry::Registry;
 use larch_testkit::sim::{SimDir, World};
 use larch_types::{ErrorKind, NodeId, Span, TenantId};
@@ -55,7 +55,6 @@ pub(crate) fn host_on(world: &World, env: &Env) -> Host {
         local,
         members: Members::default(),
         here: "reader:1".parse().expect("an address"),
-        write_version: WriteVersion::default(),
     }
 }
 

@@ -10,7 +10,7 @@ use larch_membership::{Members, ProcessInfo, ServiceKind};
 use larch_role::{Host, Role, TenantLimits};
 use larch_runtime::{Env, Module, Pause, Scope, StopPhase};
 use larch_settings::SharedSettings;
-use larch_store::{Backing, Catalog, Deletes, Segments, Store, StoreOptions, WriteVersion};
+use larch_store::{Backing, Catalog, Deletes, Segments, Store, StoreOptions};
 use larch_telemetry::{Format, Registry};
 use larch_testkit::sim::{SimClock, SimDir, SimNet, World};
 use larch_types::{Address, ByteSize, NodeId, Span};
@@ -272,7 +272,6 @@ impl Machine {
                 ..ProcessInfo::default()
             }),
             here: self.address.clone(),
-            write_version: WriteVersion::default(),
             catalog,
             store,
             metrics,

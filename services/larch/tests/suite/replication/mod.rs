@@ -20,4 +20,3 @@ mod silence;
 mod silent_store;
 mod stops;
 mod tails;
-mod upgrade;

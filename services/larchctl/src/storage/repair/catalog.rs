@@ -88,7 +88,7 @@ impl Repair<'_> {
             let result = results.iter().find(|result| result.object == finding.object);
             let outcome = match result.map(|result| &result.problem) {
                 Some(Problem::GivenUp(_)) => Outcome::Lost(Loss::of_fact(partition)),
-                Some(Problem::Missing | Problem::Corrupt(_)) if self.accepts_loss => Outcome::newer_format(),
+                Some(Problem::Missing | Problem::Corrupt(_)) if self.accepts_loss => Outcome::other_format(),
                 Some(Problem::Missing | Problem::Corrupt(_)) => Outcome::WouldLose(Loss::of_fact(partition)),
                 _ => Outcome::Repaired("rebuilt from segments".to_owned()),
             };

@@ -58,9 +58,8 @@ struct Gap {
 }
 
 impl Outcome {
-    pub(super) fn newer_format() -> Self {
-        let text =
-            "a newer Larch may have written it; use its larchctl, or delete the object and repair again";
+    pub(super) fn other_format() -> Self {
+        let text = "another build of Larch may have written it; use its larchctl, or delete the object and repair again";
         Self::Stuck(text.to_owned())
     }
 

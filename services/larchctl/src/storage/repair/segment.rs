@@ -17,7 +17,7 @@ use larch_engine::{DeletedRows, HiddenRows};
 use larch_logql::StopFlag;
 use larch_merge::{MergeInput, merge};
 use larch_proto::SegmentEntry;
-use larch_segment::{FormatVersion, OpenError, Provenance, Segment, damaged_chunks};
+use larch_segment::{Provenance, Segment, damaged_chunks};
 use larch_store::{
     CatalogSets, Content, DeleteState, Deletes, FactKind, FactName, Failure, Input, Key, LATEST_FACT,
     ObjectError, SegmentPlace, embedding_add, entry_of,
@@ -38,7 +38,7 @@ struct Deleted {
 /// The readable part of a damaged object.
 enum Remains {
     Nothing,
-    /// A newer program may have written the object.
+    /// Another build of Larch may have written the object.
     UnknownFormat,
     Chunks(Box<Segment>, MergeInput),
 }
@@ -90,7 +90,7 @@ impl Repair<'_> {
         let mut built = None;
         match self.read_remains(entry).await? {
             Remains::Nothing => {}
-            Remains::UnknownFormat => return Ok(Outcome::newer_format()),
+            Remains::UnknownFormat => return Ok(Outcome::other_format()),
             Remains::Chunks(segment, own) => {
                 let of_chunks = Loss::of_chunks(&segment, &own.skipped_chunks);
                 let is_whole = own.skipped_chunks.is_empty();
@@ -137,7 +137,7 @@ impl Repair<'_> {
                     MergeInput { id: entry.id, bytes, applied, skipped_chunks },
                 )
             }
-            Err(OpenError::Version { .. } | OpenError::UnknownSection { .. }) => Remains::UnknownFormat,
+            Err(error) if error.is_other_format() => Remains::UnknownFormat,
             Ok(_) | Err(_) => Remains::Nothing,
         })
     }
@@ -180,9 +180,7 @@ impl Repair<'_> {
             applied_deletes: applied.into_iter().collect(),
             ..Provenance::fresh(self.tool.env.new_segment_id(), self.tool.env.new_node_id())
         };
-        // The cluster may not read a newer version than that of the damaged segment.
-        let version = FormatVersion::from_number(old.format_version).unwrap_or(FormatVersion::NEWEST);
-        let merged = merge(inputs, &deleted.rows, provenance, version, &StopFlag::default());
+        let merged = merge(inputs, &deleted.rows, provenance, &StopFlag::default());
         let Some(built) = merged.map_err(|error| error.to_string())?.segment else { return Ok(None) };
         let bytes = Bytes::from(built.bytes);
         let segment = Segment::open(&bytes, bytes.len() as u64).map_err(|error| error.to_string())?;

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use larch_proto::{Direction, PlannedChunk, PlannedSegment};
 use larch_rpc::CallError;
-use larch_segment::FORMAT_VERSION;
-use larch_types::{ErrorKind, Timestamp};
+use larch_segment::{FORMAT_VERSION, OpenError};
+use larch_types::Timestamp;
 
 use super::reader::ChunkPlace;
 
@@ -62,15 +62,14 @@ pub(crate) fn group_chunks(
     Ok(PlannedUnits { streams, units })
 }
 
+/// The planner may run another build, which reads another format.
 pub(crate) fn check_format(segment: &PlannedSegment) -> Result<(), CallError> {
-    if (1..=u32::from(FORMAT_VERSION)).contains(&segment.format_version) {
+    let found = segment.entry.format_version;
+    if found == FORMAT_VERSION {
         return Ok(());
     }
-    let text = format!(
-        "segment {} has format {}, but this querier can only read up to {FORMAT_VERSION}: upgrade it",
-        segment.entry.id, segment.format_version
-    );
-    Err(CallError::new(ErrorKind::Unprocessable, text))
+    let error = OpenError::Version { found, supported: FORMAT_VERSION };
+    Err(CallError::new(error.kind(), format!("read segment {}: {error}", segment.entry.id)))
 }
 
 /// Whether a unit with this many chunks must end before the next one, with which it would have these bytes.

@@ -55,7 +55,7 @@ pub(super) fn process_chunks(
 impl ChunkWork {
     /// With line filters, most chunks have no matching row. So only their lines and times are fetched first.
     pub(super) fn new(chunk: LogChunk, query: &LogQuery) -> Self {
-        let next_columns = vec![Column::Times, Column::Lines, Column::Head, Column::Narrow, Column::Wide];
+        let next_columns = vec![Column::Times, Column::Head, Column::Narrow, Column::Wide];
         let mut work = Self { chunk, filtered: None, next_columns, pages: Vec::new() };
         if !query.has_filters() {
             work.want_details(query);
