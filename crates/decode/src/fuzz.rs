@@ -95,7 +95,7 @@ fn unpack_snappy(body: &[u8], bound: SizeBound, held: &dyn HeldMemory) -> Result
 
 /// The conversion must not add records, and its labels must be valid.
 fn check_otlp(logs: Vec<ResourceLogs>, body: usize) {
-    let records: usize = logs.iter().flat_map(|logs| &logs.scopes).map(|scope| scope.records.len()).sum();
+    let records: usize = logs.iter().map(ResourceLogs::record_count).sum();
     assert!(records <= body, "{records} records of {body} bytes");
     let limits = OtlpLimits { severity_text_as_label: true, ..OtlpLimits::default() };
     let actions = OtlpActions::new(&limits, &["service.name".to_owned()]);

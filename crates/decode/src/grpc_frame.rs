@@ -1,4 +1,4 @@
-//! Removes the frame around the message of a unary gRPC call.
+//! The frame around the message of a unary gRPC call.
 
 use bytes::Bytes;
 
@@ -14,4 +14,9 @@ pub fn read_frame(body: &Bytes) -> Result<(Bytes, bool), DecodeError> {
         }
         _ => Err(DecodeError::invalid("the call must have exactly one gRPC message")),
     }
+}
+
+/// Frames a message that is not compressed.
+pub fn write_frame(message: &[u8]) -> Bytes {
+    [&[0][..], &(message.len() as u32).to_be_bytes(), message].concat().into()
 }

@@ -29,10 +29,13 @@ pub use error::DecodeError;
 pub use fuzz::{
     fuzz_compressed, fuzz_json, fuzz_otlp_grpc, fuzz_otlp_json, fuzz_otlp_protobuf, fuzz_protobuf,
 };
-pub use grpc_frame::read_frame;
+pub use grpc_frame::{read_frame, write_frame};
 pub use json::{Dialect, read_json};
 pub use labels::{InvalidLabelText, MAX_LABELS, parse_labels};
 pub use memory::{HeldMemory, InflightLimitReached, Unmetered};
-pub use otlp::{Mapping, ResourceLogs, read_otlp_json, read_otlp_protobuf, streams_of};
+pub use otlp::{
+    EntryGroup, GroupedStream, INVALID_ATTRIBUTE, Mapping, ResourceLogs, grouped_streams_of, partial_success,
+    read_otlp_json, read_otlp_protobuf, streams_of,
+};
 pub use protobuf::read_protobuf;
 pub use seeds::Key;

@@ -144,7 +144,7 @@ impl PushTask {
         let watched = is_watched.then_some(&self.tenant);
         let discover = &self.compiled.limits.discover_service_name;
         let mapping = Mapping { actions: &self.compiled.otlp, discover, now: self.now, watched };
-        let records = logs.iter().flat_map(|logs| &logs.scopes).map(|scope| scope.records.len()).sum();
+        let records = logs.iter().map(ResourceLogs::record_count).sum();
         if self.head.reports_records() {
             logs.iter_mut().for_each(ResourceLogs::remove_nameless);
         }

@@ -3,6 +3,7 @@
 //! Both formats produce the same records. The tenant's settings then decide how records become streams.
 //! Strings and bytes are slices of the body where possible and can be invalid UTF-8.
 
+mod groups;
 mod json;
 mod protobuf;
 mod streams;
@@ -12,9 +13,16 @@ pub(crate) mod wire;
 
 use bytes::Bytes;
 
+use crate::proto_fields::{bytes_field, number_field};
+
+pub use groups::{EntryGroup, GroupedStream};
 pub use json::read_otlp_json;
 pub use protobuf::read_otlp_protobuf;
-pub use streams::{Mapping, streams_of};
+pub use streams::{Mapping, grouped_streams_of, streams_of};
+
+/// The reason why a record does not become a row.
+pub const INVALID_ATTRIBUTE: &str =
+    "an attribute has no letter or digit in its name, or becomes a label and is not UTF-8";
 
 /// Maximum nesting of values. In JSON, each level uses four of serde_json's 128 levels.
 const MAX_DEPTH: u32 = 28;
@@ -29,6 +37,10 @@ pub struct ResourceLogs {
 }
 
 impl ResourceLogs {
+    pub fn record_count(&self) -> usize {
+        self.scopes.iter().map(|scope| scope.records.len()).sum()
+    }
+
     /// Removes the records with an attribute whose name cannot be normalized. Each would fail the whole push.
     pub fn remove_nameless(&mut self) {
         let have_names = |attributes: &[Attribute]| {
@@ -93,4 +105,9 @@ pub enum Value {
     Bytes(Bytes),
     List(Vec<Value>),
     Map(Vec<Attribute>),
+}
+
+/// Encodes an `ExportLogsServiceResponse` that reports rejected records.
+pub fn partial_success(rejected: usize, reason: &str) -> Vec<u8> {
+    bytes_field(1, &[number_field(1, rejected as u64), bytes_field(2, reason.as_bytes())].concat())
 }

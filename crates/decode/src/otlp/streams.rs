@@ -8,7 +8,7 @@ use larch_logql::{normalized_name, service_name};
 use larch_types::{Labels, TenantId, Timestamp};
 
 use super::value::text_of;
-use super::{Attribute, Record, ResourceLogs, Scope, ScopeLogs, Value};
+use super::{Attribute, EntryGroup, GroupedStream, Record, ResourceLogs, Scope, ScopeLogs, Value};
 use crate::attributes::{Action, AttributeActions, OtlpActions};
 use crate::error::MAX_GENERATED_BYTES;
 use crate::pushed::{PushedEntry, PushedLabels, PushedPair, PushedStream, PushedTime};
@@ -37,14 +37,29 @@ pub fn streams_of(
     make(logs, mapping, Bounds { elements, bytes: MAX_GENERATED_BYTES })
 }
 
+/// Like [`streams_of`], but the attributes of a resource and a scope take memory only once for each group of rows.
+pub fn grouped_streams_of(
+    logs: Vec<ResourceLogs>,
+    mapping: Mapping<'_>,
+    elements: Allowance<'_>,
+) -> Result<Vec<GroupedStream>, DecodeError> {
+    Ok(build(logs, mapping, Bounds { elements, bytes: MAX_GENERATED_BYTES })?.streams)
+}
+
 fn make(
     logs: Vec<ResourceLogs>,
     mapping: Mapping<'_>,
     bounds: Bounds<'_>,
 ) -> Result<Vec<PushedStream>, DecodeError> {
-    if logs.iter().flat_map(|logs| &logs.scopes).all(|scope| scope.records.is_empty()) {
-        return Ok(Vec::new());
-    }
+    let StreamBuilder { streams, bounds, .. } = build(logs, mapping, bounds)?;
+    streams.into_iter().map(|stream| stream.ungroup(&bounds.elements)).collect()
+}
+
+fn build<'m>(
+    logs: Vec<ResourceLogs>,
+    mapping: Mapping<'m>,
+    bounds: Bounds<'m>,
+) -> Result<StreamBuilder<'m>, DecodeError> {
     let Mapping { actions, .. } = mapping;
     let mut builder = StreamBuilder {
         mapping,
@@ -54,11 +69,15 @@ fn make(
         record: ActionCache::new(&actions.record),
         streams: Vec::new(),
         places: HashMap::new(),
+        scope_number: 0,
+        last_scopes: Vec::new(),
     };
-    for logs in logs {
-        builder.take_resource(logs)?;
+    if logs.iter().any(|logs| logs.record_count() > 0) {
+        for logs in logs {
+            builder.take_resource(logs)?;
+        }
     }
-    Ok(builder.streams)
+    Ok(builder)
 }
 
 type LabelMap = BTreeMap<String, String>;
@@ -69,9 +88,13 @@ struct StreamBuilder<'m> {
     resource: ActionCache<'m>,
     scope: ActionCache<'m>,
     record: ActionCache<'m>,
-    streams: Vec<PushedStream>,
+    streams: Vec<GroupedStream>,
     /// Index of the stream for each set of labels.
     places: HashMap<LabelMap, usize>,
+    /// Counts the scopes of all resources, from 1.
+    scope_number: usize,
+    /// For each stream, the scope of its last group.
+    last_scopes: Vec<usize>,
 }
 
 /// Limits for generated data. Attributes of a resource are copied to each record, and names of nested
@@ -113,6 +136,7 @@ impl StreamBuilder<'_> {
         let place = self.place(&labels)?;
         let mut origin = Origin { labels, place, places: HashMap::new(), metadata };
         for ScopeLogs { scope, records } in logs.scopes {
+            self.scope_number += 1;
             let of_scope = self.scope_metadata(scope)?;
             for record in records {
                 self.take_record(record, &mut origin, &of_scope)?;
@@ -141,7 +165,8 @@ impl StreamBuilder<'_> {
         self.bounds.take_bytes(labels.iter().map(|(name, value)| name.len() + value.len()).sum())?;
         let place = self.streams.len();
         let pairs = labels.iter().map(|(name, value)| (name.clone(), value.clone())).collect();
-        self.streams.push(PushedStream { labels: PushedLabels::Pairs(pairs), entries: Vec::new() });
+        self.streams.push(GroupedStream { labels: PushedLabels::Pairs(pairs), groups: Vec::new() });
+        self.last_scopes.push(0);
         self.places.insert(labels.clone(), place);
         Ok(place)
     }
@@ -179,11 +204,19 @@ impl StreamBuilder<'_> {
         let time = time_of(&record, &mut self.mapping.now);
         let line = text_of(std::mem::take(&mut record.body));
         add_fields(&mut metadata, record);
-        metadata.extend_from_slice(&origin.metadata);
-        metadata.extend_from_slice(of_scope);
         // This cannot overflow, because decoders count elements in 32 bits.
         self.bounds.elements.take(1 + metadata.len() as u32)?;
-        self.streams[place].entries.push(PushedEntry { time, line, metadata, record: 0 });
+        let entry = PushedEntry { time, line, metadata, record: 0 };
+        let groups = &mut self.streams[place].groups;
+        match groups.last_mut() {
+            Some(group) if self.last_scopes[place] == self.scope_number => group.entries.push(entry),
+            _ => {
+                self.bounds.elements.take_copies(origin.metadata.len() + of_scope.len(), 0)?;
+                let shared_metadata = [&origin.metadata[..], of_scope].concat();
+                groups.push(EntryGroup { shared_metadata, entries: vec![entry] });
+                self.last_scopes[place] = self.scope_number;
+            }
+        }
         Ok(())
     }
 

@@ -10,11 +10,11 @@ use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
 use axum::routing::post;
-use bytes::Bytes;
 use futures_util::stream;
 use http::header::CONTENT_TYPE;
 use http::{HeaderMap, HeaderValue, StatusCode};
 use http_body_util::BodyExt;
+use larch_decode::{partial_success, write_frame};
 use larch_runtime::BoundedBody;
 use tonic::metadata::{MetadataMap, MetadataValue};
 use tonic::{Code, Status};
@@ -52,19 +52,15 @@ fn answer(result: Result<Receipt, PushError>) -> Response {
     let Some(mut refusal) = error_response(result) else { return success(&[]) };
     refusal.text.truncate(refusal.text.floor_char_boundary(MAX_TEXT_BYTES));
     match rejected {
-        Some(rows) if !refusal.is_temporary() => {
-            let partial = [number_field(1, rows as u64), bytes_field(2, refusal.text.as_bytes())].concat();
-            success(&bytes_field(1, &partial))
-        }
+        Some(rows) if !refusal.is_temporary() => success(&partial_success(rows, &refusal.text)),
         _ => failure(refusal).into_http(),
     }
 }
 
 fn success(message: &[u8]) -> Response {
-    let frame = Bytes::from([&[0][..], &(message.len() as u32).to_be_bytes(), message].concat());
     let mut trailers = HeaderMap::new();
     trailers.insert("grpc-status", HeaderValue::from_static("0"));
-    let data = Body::from_stream(stream::iter([Ok::<_, Infallible>(frame)]));
+    let data = Body::from_stream(stream::iter([Ok::<_, Infallible>(write_frame(message))]));
     let body = Body::new(data.with_trailers(std::future::ready(Some(Ok(trailers)))));
     ([(CONTENT_TYPE, "application/grpc")], body).into_response()
 }

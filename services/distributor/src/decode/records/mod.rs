@@ -60,8 +60,8 @@ impl Decoded {
     /// For OTLP: reports those of its `records` that have not become rows.
     pub(crate) fn report_invalid_attributes(&mut self, records: usize) {
         let rows: usize = self.streams.iter().map(|stream| stream.entries.len()).sum();
-        let reason = "an attribute has no letter or digit in its name, or becomes a label and is not UTF-8";
-        let invalid = |_| InvalidRecord { record: None, bytes: 0, reason: reason.to_owned() };
+        let invalid =
+            |_| InvalidRecord { record: None, bytes: 0, reason: larch_decode::INVALID_ATTRIBUTE.to_owned() };
         self.invalid.extend((rows..records).map(invalid));
     }
 }
