@@ -28,7 +28,7 @@ impl Verdict {
     pub(super) fn of(answer: &Result<Response<Bytes>, String>) -> Self {
         let Ok(response) = answer else { return Self::Failed };
         match response.status().as_u16() {
-            400 if wants_tls(response) => Self::Failed,
+            400 if wants_tls(response) || wants_tenant(response) => Self::Failed,
             260 => Self::Blocked,
             200..300 => Self::Accepted,
             403 => rows_outside_grant(response).map_or(Self::Failed, Self::NotGranted),
@@ -57,6 +57,11 @@ fn wants_tls(response: &Response<Bytes>) -> bool {
         || (text.starts_with("<html>") && text.contains("plain HTTP request was sent to HTTPS port"))
 }
 
+/// Whether the key has several tenants, and the push names none. Larch has not looked at the rows.
+fn wants_tenant(response: &Response<Bytes>) -> bool {
+    response.body().starts_with(b"no org id")
+}
+
 /// The answer for the agent's log, with the cure if it is known.
 pub(super) fn describe(answer: &Result<Response<Bytes>, String>) -> String {
     // Enough for the first reason in a refusal.
@@ -68,6 +73,7 @@ pub(super) fn describe(answer: &Result<Response<Bytes>, String>) -> String {
     let text: String = String::from_utf8_lossy(response.body()).trim().chars().take(MAX_CHARS).collect();
     let cure = match response.status().as_u16() {
         400 if wants_tls(response) => ": begin the URL with https://",
+        400 if wants_tenant(response) => ": set tenant_id, --tenant, or the chart's agent.tenant",
         403 if rows_outside_grant(response).is_some() => {
             ": widen the selectors of the key, or drop these lines with a rule"
         }
