@@ -202,17 +202,27 @@ impl FeedTrack {
 fn spool(entries: Vec<Entry>) -> Spool {
     let mut spool = Spool::default();
     let mut indexes = BTreeMap::new();
-    for Entry { stream, timestamp, line, metadata } in entries {
+    let mut last_shared = None;
+    for Entry { stream, timestamp, line, metadata, shared_metadata } in entries {
         let index = *indexes.entry(stream.id()).or_insert_with(|| {
             spool.streams.push(Pairs::of_labels(stream.labels()));
             spool.streams.len() as u32 - 1
         });
         let metadata = Pairs { texts: metadata.into_iter().flat_map(<[String; 2]>::from).collect() };
+        let shared_metadata = shared_metadata.map(|pairs| {
+            if !last_shared.as_ref().is_some_and(|last| Arc::ptr_eq(last, &pairs)) {
+                let texts = pairs.iter().cloned().flat_map(<[String; 2]>::from).collect();
+                spool.shared_metadata.push(Pairs { texts });
+                last_shared = Some(pairs);
+            }
+            spool.shared_metadata.len() as u32 - 1
+        });
         spool.lines.push(SpooledLine {
             stream: index,
             timestamp: timestamp.map(Timestamp::nanos),
             text: line,
             metadata,
+            shared_metadata,
         });
     }
     spool

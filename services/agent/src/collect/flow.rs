@@ -267,8 +267,9 @@ impl Stages<'_> {
         let streams: Vec<_> = spool.streams.iter().map(|labels| Stream::new(labels.to_labels())).collect();
         for (index, line) in spool.lines.iter().enumerate() {
             let Some(stream) = streams.get(line.stream as usize) else { continue };
-            let metadata: Vec<_> =
-                line.metadata.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+            let shared = line.shared_metadata.and_then(|index| spool.shared_metadata.get(index as usize));
+            let pairs = line.metadata.iter().chain(shared.into_iter().flat_map(Pairs::iter));
+            let metadata: Vec<_> = pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
             self.push(Line {
                 stream,
                 text: line.text.as_bytes(),

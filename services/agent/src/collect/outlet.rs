@@ -14,6 +14,9 @@ use crate::send::{Chunk, Outbox, Receipt};
 const QUEUED_BATCHES: usize = 4;
 const MIN_QUEUE_BYTES: usize = 4 << 20;
 
+/// The default size of a push. A larger chunk would be copied each time that a push takes a part of it.
+const FULL_CHUNK_BYTES: usize = 1 << 20;
+
 /// Parked streams do not count against the queue, up to this many times its size.
 const PARKED_QUEUES: usize = 8;
 
@@ -144,15 +147,18 @@ impl Outlet {
             let capacity = if index == 0 { step_bytes + step_bytes / 8 } else { 0 };
             self.open.push(Chunk::new(row.stream, self.now(), receipt, capacity));
         }
+        if self.open[index].bytes() >= FULL_CHUNK_BYTES {
+            let next = Chunk::new(row.stream, self.now(), receipt, 0);
+            let full = std::mem::replace(&mut self.open[index], next);
+            self.stage(full);
+        }
         self.open[index].push(timestamp, text, row.metadata);
     }
 
     pub(super) fn end_step(&mut self) {
         self.indexes.clear();
-        for mut chunk in self.open.drain(..) {
-            chunk.seal();
-            self.staged_bytes += chunk.bytes();
-            self.staged.push(chunk);
+        for chunk in std::mem::take(&mut self.open) {
+            self.stage(chunk);
         }
     }
 
@@ -173,6 +179,12 @@ impl Outlet {
     pub(super) fn end_commit(&mut self) {
         self.outbox.add(std::mem::take(&mut self.committing));
         self.committing_bytes = 0;
+    }
+
+    fn stage(&mut self, mut chunk: Chunk) {
+        chunk.seal();
+        self.staged_bytes += chunk.bytes();
+        self.staged.push(chunk);
     }
 
     /// The text of a row within the limits, or `None` if it is dropped.

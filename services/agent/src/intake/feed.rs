@@ -17,6 +17,8 @@ pub(crate) struct Entry {
     pub(crate) timestamp: Option<Timestamp>,
     pub(crate) line: String,
     pub(crate) metadata: Vec<(String, String)>,
+    /// Follows `metadata`. Consecutive entries that share it, such as the records of one OTLP resource, store it once.
+    pub(crate) shared_metadata: Option<Arc<[(String, String)]>>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

@@ -217,6 +217,8 @@ pub(crate) struct Spool {
     /// Whether the lines may be repeats, so that equal timestamps must stay equal.
     #[prost(bool, tag = "3")]
     pub(crate) may_repeat: bool,
+    #[prost(message, repeated, tag = "4")]
+    pub(crate) shared_metadata: Vec<Pairs>,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -230,6 +232,9 @@ pub(crate) struct SpooledLine {
     pub(crate) text: String,
     #[prost(message, required, tag = "4")]
     pub(crate) metadata: Pairs,
+    /// Index in [`Spool::shared_metadata`] of the pairs that follow.
+    #[prost(uint32, optional, tag = "5")]
+    pub(crate) shared_metadata: Option<u32>,
 }
 
 /// The stages release the entries that have timed out.

@@ -263,7 +263,13 @@ fn a_source_continues_at_its_cursor() {
     check(FILES, async |scene| {
         let stream = Stream::new(Labels::from_pairs([("container", "a")]).unwrap());
         let timestamp = Some(Timestamp::from_secs(1_767_225_600));
-        let entry = Entry { stream, timestamp, line: "again".to_owned(), metadata: Vec::new() };
+        let entry = Entry {
+            stream,
+            timestamp,
+            line: "again".to_owned(),
+            metadata: Vec::new(),
+            shared_metadata: None,
+        };
         loop {
             let feed = scene.running.as_ref().unwrap().0.jobs[0].feed("a");
             let stored: usize = feed.cursor().await.unwrap().map_or(0, |cursor| cursor.parse().unwrap());

@@ -58,7 +58,7 @@ pub(super) fn report(target: &Target, problem: Option<String>) {
     });
 }
 
-/// Memory of an entry, without its shared labels.
+/// Memory of an entry, without its shared labels and metadata.
 pub(super) fn weight(entry: &Entry) -> usize {
     let metadata = entry.metadata.iter().map(|(name, value)| OVERHEAD_BYTES + name.len() + value.len());
     OVERHEAD_BYTES + entry.line.len() + metadata.sum::<usize>()

@@ -1,6 +1,7 @@
 //! The HTTP port of a receiver, and the bounds on the bodies of its requests.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::Router;
 use axum::body::Body;
@@ -11,7 +12,7 @@ use futures_util::StreamExt;
 use http::header::RETRY_AFTER;
 use http::{HeaderValue, StatusCode};
 use larch_runtime::{Module, Routes, Server, ServerSettings, plain};
-use larch_telemetry::{Registry, Spec};
+use larch_telemetry::{Counter, Family, Registry, Spec, Throttle};
 use larch_types::with_causes;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
@@ -27,13 +28,16 @@ const BODIES_BYTES: usize = 2 * MAX_BODY_BYTES;
 /// The applications of one machine need few. Idle connections make room for new ones.
 pub(super) const DEFAULT_CONNECTIONS: u32 = 256;
 
+/// A sender can cause any number of warnings, so each kind is logged only this often.
+pub(super) const WARNING_PERIOD: Duration = Duration::from_secs(60);
+
 const REQUESTS: Spec<2> = Spec {
     name: "larch_agent_receiver_requests_total",
-    help: "Requests to the receivers of pushes and OTLP.",
+    help: "Requests to the receivers of pushes and OTLP. A call of gRPC has the status that it would get over HTTP.",
     labels: ["job", "status_code"],
 };
 
-/// The reason why a request failed.
+/// The reason why a request failed. Its response carries it as an extension, because gRPC fails with the status 200.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(super) enum Refusal {
     #[error("{0}")]
@@ -63,6 +67,7 @@ impl IntoResponse for Refusal {
         if self == Self::Busy {
             response.headers_mut().insert(RETRY_AFTER, HeaderValue::from_static("1"));
         }
+        response.extensions_mut().insert(self);
         response
     }
 }
@@ -101,6 +106,40 @@ impl Bodies {
     }
 }
 
+/// Counts the responses of a port, and warns of refusals.
+struct Responses {
+    job: Job,
+    requests: Family<Counter, 2>,
+    final_refusals: Throttle,
+    temporary_refusals: Throttle,
+}
+
+impl Responses {
+    fn new(job: &Job) -> Self {
+        Self {
+            job: job.clone(),
+            requests: job.registry.counter(REQUESTS),
+            final_refusals: Throttle::new(1, WARNING_PERIOD),
+            temporary_refusals: Throttle::new(1, WARNING_PERIOD),
+        }
+    }
+
+    fn count(&self, response: &Response) {
+        let refusal = response.extensions().get::<Refusal>();
+        let status = refusal.map_or(response.status(), Refusal::status);
+        self.requests.with([&self.job.name, status.as_str()]).inc();
+        let (throttle, consequence) = match refusal {
+            None => return,
+            Some(Refusal::Busy) => (&self.temporary_refusals, "are lost unless the sender repeats it"),
+            Some(_) => (&self.final_refusals, "are lost; the sender has got the reason"),
+        };
+        // The reason stays out of the log. It can quote the body, in which no stage has hidden secrets yet.
+        if let Some(suppressed) = throttle.admit(self.job.env.clock.monotonic()) {
+            tracing::warn!(job = &*self.job.name, %status, suppressed, "a request is refused, and its lines {consequence}");
+        }
+    }
+}
+
 /// Opens the port, which has the server's limits on connections, heads and time, and lists it as a target.
 pub(super) async fn serve(
     settings: ServerSettings,
@@ -108,10 +147,9 @@ pub(super) async fn serve(
     kind: TargetKind,
     job: &Job,
 ) -> Result<(), String> {
-    let requests = job.registry.counter(REQUESTS);
-    let name = Arc::clone(&job.name);
+    let responses = Arc::new(Responses::new(job));
     let count = move |response: Response| {
-        requests.with([&name, response.status().as_str()]).inc();
+        responses.count(&response);
         std::future::ready(response)
     };
     let routes = Routes { data: router.layer(map_response(count)), ..Routes::default() };

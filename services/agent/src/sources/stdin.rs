@@ -27,7 +27,13 @@ pub(super) fn start(mut labels: LabelMap, job: &Job) -> Result<(), String> {
     let read = move || {
         let outcome = read_lines(io::stdin().lock(), |line, is_cut| {
             cut_lines.add(is_cut.into());
-            let entry = Entry { stream: stream.clone(), timestamp: None, line, metadata: Vec::new() };
+            let entry = Entry {
+                stream: stream.clone(),
+                timestamp: None,
+                line,
+                metadata: Vec::new(),
+                shared_metadata: None,
+            };
             runtime.block_on(queue.send(entry)).is_ok()
         });
         if let Err(error) = outcome {

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::path::Path;
+use std::time::Duration;
 
 use axum::Router;
 use axum::body::Body;
@@ -13,7 +14,9 @@ use futures_util::{StreamExt, stream};
 use larch_runtime::Env;
 use larch_testkit::process::ServerProcess;
 use serde_json::{Value, json};
+use tokio::sync::mpsc;
 use tokio::task::block_in_place;
+use tokio::time::timeout;
 
 use crate::surroundings::{Recorder, agent, serve_kubernetes};
 
@@ -140,4 +143,36 @@ async fn a_list_that_cannot_be_read_stays_out_of_the_log() {
         let log = process.stop().1.join("\n");
         assert!(log.contains("the Kubernetes API fails") && !log.contains("private"), "{log}");
     }
+}
+
+/// A page is in memory twice, and each pod can have 256 KiB of annotations.
+#[tokio::test(flavor = "multi_thread")]
+async fn pods_are_listed_in_small_pages() {
+    for flag in ["--kubernetes", "--kubernetes-events"] {
+        let folder = tempfile::tempdir().unwrap();
+        let (limits, mut asked) = mpsc::channel(16);
+        let pods = async move |Query(mut query): Query<BTreeMap<String, String>>| {
+            limits.send(query.remove("limit")).await.unwrap();
+            std::future::pending::<()>().await;
+        };
+        serve_kubernetes(folder.path(), Router::new().route("/api/v1/pods", get(pods))).await;
+        let mut command = agent(folder.path());
+        command.args([flag, "--url", "127.0.0.1:1"]);
+        let _process = ServerProcess::start(command);
+        let limit = timeout(Duration::from_secs(60), asked.recv()).await.unwrap().unwrap();
+        assert_eq!(limit.as_deref(), Some("25"), "{flag}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_event_that_is_cut_is_counted() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut event = failed_pull("a", 1);
+    event["message"] = "a".repeat(300_000).into();
+    serve_kubernetes(folder.path(), Router::new().route("/api/v1/events", resource(&[event], &[]))).await;
+    let mut command = agent(folder.path());
+    command.args(["--kubernetes-events", "--url", "127.0.0.1:1"]);
+    let process = ServerProcess::start(command);
+    let count = r#"larch_agent_source_errors_total{source="kubernetes",reason="line_too_long"} 1"#;
+    block_in_place(|| process.get_until("/metrics", |page| page.body.contains(count)));
 }

@@ -227,7 +227,13 @@ impl Follower {
         let mut entries = Vec::new();
         for line in lines {
             if let Some(stream) = self.streams[line.stream].clone() {
-                entries.push(Entry { stream, timestamp: line.time, line: line.text, metadata: Vec::new() });
+                entries.push(Entry {
+                    stream,
+                    timestamp: line.time,
+                    line: line.text,
+                    metadata: Vec::new(),
+                    shared_metadata: None,
+                });
             }
         }
         let cursor = assembler.cursor().to_string();

@@ -163,7 +163,13 @@ impl Follower {
             return None;
         }
         let timestamp = i64::try_from(micros.saturating_mul(1000)).ok().map(Timestamp::from_nanos);
-        Some(Entry { stream: self.streams.get(labels), timestamp, line, metadata: Vec::new() })
+        Some(Entry {
+            stream: self.streams.get(labels),
+            timestamp,
+            line,
+            metadata: Vec::new(),
+            shared_metadata: None,
+        })
     }
 
     fn labels(&self, fields: &BTreeMap<&str, String>) -> LabelMap {

@@ -17,11 +17,7 @@ use super::pod::Pod;
 use super::settings::{EventSettings, each_or_all};
 use super::watch::{describe, watch_in_chunks};
 use crate::intake::{Entry, Job, Stopped, TargetKind};
-use crate::sources::lines::{Streams, errors, report, set, to_line};
-
-/// Objects in a page of a list, and in one sync. A page is in memory twice, each object can have 1.5 MB, and the chart allows
-/// 256 MiB.
-const OBJECTS_AT_ONCE: u32 = 25;
+use crate::sources::lines::{MAX_LINE_BYTES, Streams, errors, report, set, to_line};
 
 /// A pod's status can name a kill for months. Kubernetes keeps its own events for an hour.
 const MAX_KILL_AGE: Span = Span::from_hours(1);
@@ -73,8 +69,7 @@ impl EventWatch {
         };
         let target = self.job.target(TargetKind::Events, &name);
         let feed = self.job.feed(&name);
-        let config = watcher::Config::default().page_size(OBJECTS_AT_ONCE);
-        let mut changes = watch_in_chunks(api, config, OBJECTS_AT_ONCE as usize);
+        let mut changes = watch_in_chunks(api, watcher::Config::default());
         let mut streams = Streams::default();
         while let Some(chunk) = changes.next().await {
             let mut events = Vec::new();
@@ -114,11 +109,17 @@ impl EventWatch {
         ] {
             set(&mut labels, name, value.as_deref().unwrap_or_default());
         }
+        let stream = streams.get(self.job.relabel(labels)?);
+        let line = line(event, self.settings.log_format);
+        if line.len() > MAX_LINE_BYTES {
+            errors(&self.job, "kubernetes", "line_too_long").inc();
+        }
         Some(Entry {
-            stream: streams.get(self.job.relabel(labels)?),
+            stream,
             timestamp: timestamp(event),
-            line: to_line(line(event, self.settings.log_format).as_bytes()),
+            line: to_line(line.as_bytes()),
             metadata: Vec::new(),
+            shared_metadata: None,
         })
     }
 }

@@ -26,8 +26,9 @@ const KEEP_DELETED: Duration = Duration::from_mins(5);
 const MAX_DELETED: usize = 550;
 /// How often deleted pods are checked for their age while nothing happens.
 const TICK: Duration = Duration::from_secs(30);
-/// Events that have already arrived are published together, up to this number.
-const EVENTS_AT_ONCE: usize = 256;
+/// Objects in a page of a list, and in a chunk of changes. A page is in memory twice, each object can have 1.5 MB, and the chart
+/// allows 256 MiB.
+const OBJECTS_AT_ONCE: u32 = 25;
 
 /// One watch, of one namespace or of all.
 pub(super) struct Watch {
@@ -56,7 +57,7 @@ impl Watch {
     pub(super) async fn run(self, job: Job) -> Result<(), Stopped> {
         let target = job.target(TargetKind::Discovery, &self.name);
         let mut discovery = job.discovery(&self.name);
-        let mut events = watch_in_chunks(self.api.clone(), self.config.clone(), EVENTS_AT_ONCE);
+        let mut events = watch_in_chunks(self.api.clone(), self.config.clone());
         let mut pods = Pods::default();
         let mut published = None;
         let mut is_current = false;
@@ -139,21 +140,20 @@ impl Pods {
     }
 }
 
-/// Lists and then watches for ever. A chunk has the changes that have already arrived, up to `max_changes`.
+/// Lists and then watches for ever. A chunk has the changes that have already arrived.
 pub(super) fn watch_in_chunks<K>(
     api: Api<K>,
     config: watcher::Config,
-    max_changes: usize,
 ) -> BoxStream<'static, Vec<watcher::Result<Event<K>>>>
 where
     K: Resource + Clone + Debug + DeserializeOwned + Send + 'static,
 {
-    let mut changes = watcher::watcher(api, config).default_backoff().boxed();
+    let mut changes = watcher::watcher(api, config.page_size(OBJECTS_AT_ONCE)).default_backoff().boxed();
     // The client would log a whole answer that it cannot read, with the environment of each pod. Callers report the errors.
     let silent = poll_fn(move |context| {
         dispatcher::with_default(&Dispatch::none(), || changes.poll_next_unpin(context))
     });
-    silent.ready_chunks(max_changes).boxed()
+    silent.ready_chunks(OBJECTS_AT_ONCE as usize).boxed()
 }
 
 /// Explains the failure of a watch of `resource`, such as `pods`.

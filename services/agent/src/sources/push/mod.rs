@@ -13,7 +13,7 @@ use bytes::Bytes;
 use http::{HeaderMap, StatusCode};
 use larch_decode::decompress::snappy;
 use larch_decode::pushed::{PushedEntry, PushedLabels, PushedStream, PushedTime};
-use larch_decode::{Dialect, Unmetered, read_json, read_protobuf};
+use larch_decode::{Dialect, GroupedStream, Unmetered, read_json, read_protobuf};
 use larch_runtime::{BufferPool, ServerSettings, ServerTlsSettings};
 use larch_types::{InvalidSetting, Section, Span};
 use serde::{Deserialize, Serialize};
@@ -106,10 +106,12 @@ async fn push(
     let encoding = header(&headers, "content-encoding").into_owned();
     let decode = move |body| {
         let body = decompress(body, &encoding)?;
-        if is_json {
-            return Ok(read_json(&body, Dialect::V1, &allowance())?);
-        }
-        Ok(read_protobuf(&snappy(&body, SIZE_BOUND, &Unmetered, &BufferPool::new(0))?, &allowance())?)
+        let streams = if is_json {
+            read_json(&body, Dialect::V1, &allowance())?
+        } else {
+            read_protobuf(&snappy(&body, SIZE_BOUND, &Unmetered, &BufferPool::new(0))?, &allowance())?
+        };
+        Ok((streams.into_iter().map(GroupedStream::from).collect(), ()))
     };
     receiver.receive(&headers, body, decode).await.map(|()| StatusCode::NO_CONTENT)
 }
@@ -120,12 +122,12 @@ async fn push_raw(
     body: Body,
 ) -> Result<StatusCode, Refusal> {
     let encoding = header(&headers, "content-encoding").into_owned();
-    let decode = move |body| split_lines(&decompress(body, &encoding)?);
+    let decode = move |body| Ok((vec![split_lines(&decompress(body, &encoding)?)?.into()], ()));
     receiver.receive(&headers, body, decode).await.map(|()| StatusCode::NO_CONTENT)
 }
 
 /// One stream without labels, with an entry for each line that is not empty.
-fn split_lines(body: &Bytes) -> Result<Vec<PushedStream>, Refusal> {
+fn split_lines(body: &Bytes) -> Result<PushedStream, Refusal> {
     let allowance = allowance();
     let mut entries = Vec::new();
     for line in body.split(|byte| *byte == b'\n').map(without_newline).filter(|line| !line.is_empty()) {
@@ -133,5 +135,5 @@ fn split_lines(body: &Bytes) -> Result<Vec<PushedStream>, Refusal> {
         let line = body.slice_ref(line);
         entries.push(PushedEntry { time: PushedTime::MISSING, line, metadata: Vec::new(), record: 0 });
     }
-    Ok(vec![PushedStream { labels: PushedLabels::Pairs(Vec::new()), entries }])
+    Ok(PushedStream { labels: PushedLabels::Pairs(Vec::new()), entries })
 }

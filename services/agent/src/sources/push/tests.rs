@@ -86,7 +86,7 @@ async fn hostile_bodies_are_refused_whole() {
     let harness = receiver("").await;
     let many_entries = field(1, &[field(1, b"{}"), [18, 0].repeat(300_000)].concat());
     let many_values = format!(r#"{{"streams":[{{"values":[{}["1",""]]}}]}}"#, r#"["1",""],"#.repeat(300_000));
-    let many_streams = field(1, &[field(1, b"{}"), field(2, b"")].concat()).repeat(20_000);
+    let many_streams = field(1, &[field(1, b"{}"), field(2, b"")].concat()).repeat(30_000);
     for (path, headers, body, status) in [
         (RAW, &[GZIP][..], gzip(&[b'a'; 1 << 20]).repeat(1000), 413),
         (RAW, &[], vec![b'a'; MAX_BODY_BYTES + 1], 413),

@@ -328,6 +328,7 @@ impl Receiver {
             timestamp: timestamp.filter(|_| settings.use_incoming_timestamp),
             line: if settings.use_rfc5424_message { whole.to_string() } else { text.to_owned() },
             metadata: Vec::new(),
+            shared_metadata: None,
         })
     }
 
