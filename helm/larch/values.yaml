@@ -22,7 +22,7 @@ tenants: false # true: every request names its tenant in the header X-Scope-OrgI
 agent:
   enabled: true
   url: "" # of the mode agent, for example https://logs.example.com
-  tenant: "" # empty: kubernetes with `tenants: true`, else that of agent.secret's key, or fake
+  tenant: "" # empty: kubernetes with `tenants: true`, else that of the agents' present key, or fake
   labels: {} # for every line, for example {cluster: east}
   secret: "" # Secret whose entry agent-key has the role write; empty: with access.secret, the chart creates one
   caSecret: "" # Secret with the ca.crt of the server; without it, the certificate of this release's own server is not checked
@@ -31,7 +31,7 @@ agent:
   events: true # one more pod sends the events of the cluster, and its OOM kills
   otlp: false # true: the Service NAME-agent receives OTLP on 4317 and 4318, from any pod and without a key
   config: {} # Promtail's configuration; wins over the chart's. It is a ConfigMap, so write a password as ${NAME} of `env`
-  hostPaths: [/var/log, /var/lib/docker/containers] # mounted read-only
+  hostPaths: [/var/log, /var/lib/docker/containers] # mounted read-only; for events only if `config` or `env` names a file in them
   stateDirectory: /var/lib/larch-agent # on the node; each release has a folder in it
   env: []
   resources: { requests: { cpu: 20m, memory: 48Mi }, limits: { memory: 256Mi } }

@@ -39,7 +39,7 @@ matchExpressions: [{ key: app.kubernetes.io/name, operator: In, values: [larch-a
 {{ .Values.agent.tenant | default (.Values.tenants | ternary "kubernetes" "") }}
 {{- end }}
 
-{{/* Without a tenant of their own, the agents write to that of requests without a header. */}}
+{{/* Without a tenant of their own, the agents write to that of their key, or of requests without a header. */}}
 {{- define "larch.agentTenantOrDefault" -}}
 {{ include "larch.agentTenant" . | default .Values.config.no_auth_tenant | default "fake" }}
 {{- end }}
@@ -62,17 +62,45 @@ matchExpressions: [{ key: app.kubernetes.io/name, operator: In, values: [larch-a
 {{- $server := dict "http_listen_address" "0.0.0.0" "http_listen_port" 9080 "health_check_target" false -}}
 {{- $config := mergeOverwrite (dict "server" $server "clients" (list $client)) (deepCopy ($agent.config | default dict)) -}}
 {{- if $agent.otlp -}}
-{{- $job := dict "job_name" "otlp" "otlp" (dict "listen_address" "0.0.0.0") -}}
-{{- /* The agent maps the attributes, so the servers' rules, which may drop private ones, never see them. */}}
-{{- $limits := get (.Values.overrides | default dict) (include "larch.agentTenantOrDefault" .) -}}
-{{- $mapping := dict -}}
-{{- range list .Values.config.limits_config $limits -}}
-{{- $mapping = mergeOverwrite $mapping (get (. | default dict) "otlp_config" | default dict | deepCopy) -}}
-{{- end -}}
-{{- with $mapping }}{{ $_ := set $job.otlp "otlp_config" . }}{{ end -}}
+{{- $job := dict "job_name" "otlp" "otlp" (include "larch.agentOtlp" . | fromYaml) -}}
 {{- $_ := set $config "scrape_configs" (append ($config.scrape_configs | default list) $job) -}}
 {{- end -}}
 {{ toYaml $config }}
+{{- end }}
+
+{{/* The agent's block `otlp`. The agent maps the attributes, so the servers' rules, which may drop private ones, never see them. */}}
+{{- define "larch.agentOtlp" -}}
+{{- $block := dig "distributor" "otlp_config" dict .Values.config | default dict | deepCopy -}}
+{{- $limits := get (.Values.overrides | default dict) (include "larch.agentTenantOrDefault" .) -}}
+{{- range list .Values.config.limits_config $limits -}}
+{{- $block = mergeOverwrite $block (pick (. | default dict) "otlp_config" "discover_service_name" | deepCopy) -}}
+{{- end -}}
+{{ set $block "listen_address" "0.0.0.0" | toYaml }}
+{{- end }}
+
+{{/* The configuration file of the collector of events. The jobs of the agents belong to their nodes. */}}
+{{- define "larch.eventsConfig" -}}
+{{- $config := omit (include "larch.agentConfig" . | fromYaml) "scrape_configs" -}}
+{{- /* The next pod sends all events again, and Larch merges them only if their labels are the same. */}}
+{{- $changing := list "HOSTNAME" -}}
+{{- range .Values.agent.env -}}
+{{- if regexMatch `^(spec\.nodeName|metadata\.(name|uid)|status\..*)$` (dig "valueFrom" "fieldRef" "fieldPath" "" .) -}}
+{{- $changing = append $changing (regexQuoteMeta .name) -}}
+{{- end -}}
+{{- end -}}
+{{- range $client := append ($config.clients | default list) ($config.client | default dict) -}}
+{{- range $name, $value := $client.external_labels -}}
+{{- if regexMatch (printf `\$\{(%s)[}:]` (join "|" $changing)) (toString $value) }}{{ $_ := unset $client.external_labels $name }}{{ end -}}
+{{- end -}}
+{{- end -}}
+{{ toYaml $config }}
+{{- end }}
+
+{{/* "true" if the collector of events needs the agents' view of the node, because its settings name a file there. */}}
+{{- define "larch.eventsUseNode" -}}
+{{- $settings := omit (include "larch.eventsConfig" . | fromYaml) "positions" -}}
+{{- $texts := toJson (list $settings .Values.agent.env) -}}
+{{- range .Values.agent.hostPaths }}{{ if contains (print `"` (trimSuffix "/" .)) $texts }}true{{ end }}{{ end -}}
 {{- end }}
 
 {{/* The spec of a collector's pod. Takes a list: the root, and "agent" or "events". */}}
@@ -81,10 +109,11 @@ matchExpressions: [{ key: app.kubernetes.io/name, operator: In, values: [larch-a
 {{- $name := printf "%s-%s" (include "larch.name" (first .)) (last .) -}}
 {{- with first . -}}
 {{- $agent := .Values.agent -}}
-{{- $hostPaths := $onNode | ternary $agent.hostPaths list -}}
+{{- $usesNode := or $onNode (include "larch.eventsUseNode" .) | empty | not -}}
+{{- $hostPaths := $usesNode | ternary $agent.hostPaths list -}}
 {{- $basics := omit (include "larch.podBasics" . | fromYaml) "automountServiceAccountToken" -}}
 {{- /* Root owns the log files and the state. Without capabilities, it can open nothing that belongs to others. */}}
-{{- if $onNode -}}
+{{- if $usesNode -}}
 {{- $_ := set $basics "securityContext" (dict "runAsUser" 0 "runAsGroup" 0 "seccompProfile" (dict "type" "RuntimeDefault")) -}}
 {{- end -}}
 {{ toYaml $basics }}

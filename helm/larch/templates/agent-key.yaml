@@ -7,7 +7,16 @@ alone. The Job is no hook, so that it also runs after `kubectl apply`.
 {{- $tenant := include "larch.agentTenantOrDefault" . }}
 {{- $address := printf "%s://%s:3100" (include "larch.toolScheme" .) (include "larch.name" .) }}
 {{- $key := include "larch.toolKey" (list . "admin-key") | fromYaml }}
-{{- $container := dict "name" "agent-key" "command" (list "larchctl" "agent-key" .Release.Namespace $name $tenant "--addr" $address) }}
+{{- $command := list "larchctl" "agent-key" .Release.Namespace $name $tenant "--addr" $address }}
+{{- /* The key alone then decides the tenant. The agents may have had theirs from access.secret. */}}
+{{- if not (include "larch.agentTenant" .) }}
+{{- $command = concat $command (list "--keep-tenant" "--earlier-key" "/etc/larch-earlier/key") }}
+{{- $secret := dict "secretName" (include "larch.accessSecret" .) "optional" true "items" (list (dict "key" "agent-key" "path" "key")) }}
+{{- $mount := dict "name" "earlier" "mountPath" "/etc/larch-earlier" "readOnly" true }}
+{{- $_ := set $key.pod "volumes" (append $key.pod.volumes (dict "name" "earlier" "secret" $secret)) }}
+{{- $_ := set $key.container "volumeMounts" (append $key.container.volumeMounts $mount) }}
+{{- end }}
+{{- $container := dict "name" "agent-key" "command" $command }}
 {{- $pod := dict "restartPolicy" "OnFailure" "serviceAccountName" $name "automountServiceAccountToken" true }}
 {{- $spec := include "larch.toolPod" (list . (merge $container $key.container) (merge $pod $key.pod)) }}
 {{- $labels := merge (dict "larch/job" "agent-key") .Values.podLabels (include "larch.labels" . | fromYaml) | toYaml }}

@@ -26,6 +26,20 @@
 {{- if ne (dig "server" "http_listen_port" 9080 $config | int) 9080 }}
 {{- fail "\n\nagent.config.server.http_listen_port: probes and Prometheus call port 9080. Remove the setting." }}
 {{- end }}
+{{- if and $agent.otlp (include "larch.hasServers" .) }}
+{{- range .Values.env }}
+{{- if regexMatch "^LARCH__(DISTRIBUTOR|LIMITS_CONFIG)__(OTLP_CONFIG|DISCOVER_SERVICE_NAME)" .name }}
+{{- fail (printf "\n\nagent.otlp: the agents need the setting %s too, but cannot get it from env. Move it to config." .name) }}
+{{- end }}
+{{- end }}
+{{- if and (include "larch.agentSecret" .) (not (include "larch.agentTenant" .)) }}
+{{- range $tenant, $limits := .Values.overrides }}
+{{- if pick ($limits | default dict) "otlp_config" "discover_service_name" }}
+{{- fail (printf "\n\nagent.otlp: overrides.%s has rules for OTLP, and only the agents' key knows whether they apply. Set agent.tenant." $tenant) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
 
 {{- /* The rest looks into the cluster, which `helm template` cannot see. */}}
 {{- $level := lookup "v1" "Namespace" "" .Release.Namespace | dig "metadata" "labels" "pod-security.kubernetes.io/enforce" "privileged" }}

@@ -2,8 +2,7 @@
 {{- $name := printf "%s-events" (include "larch.name" .) }}
 {{- $role := printf "%s-%s" .Release.Namespace $name }}
 {{- $select := dict "app.kubernetes.io/name" "larch-events" "app.kubernetes.io/instance" .Release.Name }}
-{{- /* The jobs of the agents belong to their nodes. */}}
-{{- $config := omit (include "larch.agentConfig" . | fromYaml) "scrape_configs" | toYaml }}
+{{- $config := include "larch.eventsConfig" . }}
 ---
 apiVersion: v1
 kind: ServiceAccount
@@ -47,6 +46,7 @@ spec:
     {{- $place := pick (.Values.pod | default dict) "nodeSelector" "tolerations" "priorityClassName" }}
     {{- /* It needs the same image, and the same way to the servers. */}}
     {{- $shared := pick (.Values.agent.pod | default dict) "nodeSelector" "imagePullSecrets" "hostAliases" "dnsConfig" "dnsPolicy" }}
+    {{- if include "larch.eventsUseNode" . }}{{ $shared = merge $shared (pick (.Values.agent.pod | default dict) "securityContext") }}{{ end }}
     {{- $place = merge (deepCopy $place) (deepCopy $shared) }}
     spec: {{- mergeOverwrite (include "larch.agentPod" (list . "events") | fromYaml) $place | toYaml | nindent 6 }}
 {{- end }}

@@ -30,7 +30,7 @@ const WITHOUT_ACCESS: &[(&str, &str)] = &[
     ("network.yaml", "!path: /larch/api/v1/keys"),
 ];
 
-const CASES: [Case; 12] = [
+const CASES: [Case; 16] = [
     Case { arguments: &[], texts: WITHOUT_ACCESS },
     // `--reuse-values` keeps the defaults of the chart that was installed.
     Case { arguments: &["--set=access=null"], texts: WITHOUT_ACCESS },
@@ -56,6 +56,7 @@ const CASES: [Case; 12] = [
             ("agent.yaml", "!admin-key"),
             ("events.yaml", "secretName: larch-agent-key"),
             ("agent-key.yaml", "- agent-key - larch - larch-agent-key - fake"),
+            ("agent-key.yaml", "- --keep-tenant - --earlier-key"),
             ("agent-key.yaml", "resourceNames: [larch-agent-key], verbs: [get, patch]"),
             // Each rendering would replace the key.
             ("agent-key.yaml", "! data:"),
@@ -106,6 +107,44 @@ const CASES: [Case; 12] = [
             r#"--set-json=overrides.nodes.otlp_config.scope_attributes=[{"action":"drop","regex":"user"}]"#,
         ],
         texts: &[("agent.yaml", "regex: token"), ("agent.yaml", "regex: user")],
+    },
+    Case {
+        arguments: &[
+            "--set=agent.otlp=true,config.limits_config.discover_service_name={team}",
+            "--set=config.distributor.otlp_config.default_resource_attributes_as_index_labels={service.name}",
+            "--set=config.limits_config.otlp_config.severity_text_as_label=true",
+            "--set=overrides.fake.otlp_config.severity_text_as_label=false",
+        ],
+        texts: &[
+            ("agent.yaml", "default_resource_attributes_as_index_labels: - service.name"),
+            ("agent.yaml", "discover_service_name: - team"),
+            ("agent.yaml", "severity_text_as_label: false"),
+        ],
+    },
+    Case { arguments: &[SECRET, "--set=agent.tenant=nodes"], texts: &[("agent-key.yaml", "!--keep-tenant")] },
+    Case {
+        arguments: &[
+            "--set=agent.hostPaths={/var/log,/etc/pki},agent.pod.securityContext.seLinuxOptions.type=spc_t",
+            r#"--set-json=agent.config.clients=[{"url":"https://logs","tls_config":{"ca_file":"/etc/pki/ca.crt"}}]"#,
+        ],
+        texts: &[
+            ("events.yaml", "path: /etc/pki"),
+            ("events.yaml", "runAsUser: 0"),
+            ("events.yaml", "spc_t"),
+        ],
+    },
+    // The next pod of the events must send the same rows.
+    Case {
+        arguments: &[
+            r#"--set-json=agent.labels={"host":"${HOSTNAME}","agent":"a-${POD:-b}","site":"${SITE}"}"#,
+            r#"--set-json=agent.env=[{"name":"POD","valueFrom":{"fieldRef":{"fieldPath":"metadata.name"}}}]"#,
+        ],
+        texts: &[
+            ("agent.yaml", "host: ${HOSTNAME}"),
+            ("events.yaml", "external_labels: site: ${SITE} name:"),
+            ("events.yaml", "!hostPath"),
+            ("events.yaml", "runAsNonRoot: true"),
+        ],
     },
     Case {
         arguments: &["--set=agent.pod.imagePullSecrets[0].name=registry"],

@@ -25,7 +25,7 @@ const AGENT_ALONE: &str = "--set=mode=agent,agent.url=https://logs.example.com/,
 pub(super) const WITH_OPERATOR: &str = "--api-versions=monitoring.coreos.com/v1";
 
 /// Values that the chart must refuse, and a part of its message. All but the first two come on top of values-dev.yaml.
-const REFUSED: [(&str, &str); 54] = [
+const REFUSED: [(&str, &str); 56] = [
     ("mode=cluster", "storage.s3.bucket is empty"),
     ("replicas=3", "storage.s3.bucket is empty"),
     ("roles.ingester.scale.min=3,roles.ingester.scale.max=5", "roles.ingester.scale"),
@@ -79,6 +79,11 @@ const REFUSED: [(&str, &str); 54] = [
     ("agent.pods=false", "nothing to read"),
     ("agent.config.server.http_listen_port=80", "port 9080"),
     ("agent.pods=false,agent.otlp=true,agent.leanLabels=true", "leanLabels has no effect"),
+    (
+        "agent.otlp=true,agent.secret=a,overrides.a.otlp_config.severity_text_as_label=true",
+        "Set agent.tenant",
+    ),
+    ("agent.otlp=true,env[0].name=LARCH__LIMITS_CONFIG__OTLP_CONFIG,env[0].value=a", "Move it to config"),
     ("agent.tenants=a", "tenants"),
 ];
 

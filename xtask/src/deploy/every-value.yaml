@@ -16,7 +16,11 @@ access:
 retention: 30d
 storage: { s3: { bucket: logs, region: eu-central-1 }, secret: s3 }
 tls: { secret: certificate }
-config: { server: { http_listen_address: 0.0.0.0, otlp_listen_port: 4317 }, ruler: { rule_path: /scratch/rules } }
+config:
+  server: { http_listen_address: 0.0.0.0, otlp_listen_port: 4317 }
+  ruler: { rule_path: /scratch/rules }
+  distributor: { otlp_config: { default_resource_attributes_as_index_labels: [service.name] } }
+  limits_config: { discover_service_name: [app], otlp_config: { severity_text_as_label: true } }
 overrides: { team-a: { retention_period: 7d } }
 rules:
   team-a:

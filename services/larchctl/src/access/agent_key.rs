@@ -2,7 +2,9 @@
 //!
 //! A template cannot draw the key itself: `helm template` and Argo CD would render another one each time.
 
+use std::path::{Path, PathBuf};
 use std::time::Duration;
+use std::{fs, io};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -39,6 +41,12 @@ pub(crate) struct AgentKeyArgs {
     /// Tenant to which the key may write
     #[arg(value_name = "TENANT")]
     granted_tenant: String,
+    /// If the agents have had a key for another tenant, stay with that tenant
+    #[arg(long)]
+    keep_tenant: bool,
+    /// The agents' key from before the Secret had one; the file may be missing
+    #[arg(long, value_name = "FILE", requires = "keep_tenant")]
+    earlier_key: Option<PathBuf>,
     #[command(flatten)]
     server: ConnectArgs,
 }
@@ -54,14 +62,15 @@ impl AgentKeyArgs {
         let path = format!("/api/v1/namespaces/{}/secrets/{}", self.namespace, self.secret);
         let in_secret = |failure: Failure| failure.reword(|why| format!("the Secret {}: {why}", self.secret));
         let secret = kubernetes::get(&path).await.map_err(in_secret)?;
+        let old = secret_entry(&secret).and_then(|text| find_key(&text, &keys));
         let grant = Grant {
-            tenants: vec![self.granted_tenant],
+            tenants: vec![self.choose_tenant(old, &keys)?.to_owned()],
             roles: vec!["write".to_owned()],
             selectors: Vec::new(),
         };
         let description = describe_grant(&grant);
         let new = NewKey { name: KEY_NAME.to_owned(), grants: vec![grant], ..NewKey::default() };
-        let old = key_in(&secret, &keys);
+        let old = old.filter(|old| !old.revoked);
         if let Some(old) = old.filter(|old| old.grants == new.grants) {
             return print(&format!("The agents keep the key {}: {description}.", old.id));
         }
@@ -76,6 +85,22 @@ impl AgentKeyArgs {
             client.revoke_key(&old.id).await?;
         }
         print(&format!("The agents get the key {}: {description}.", created.id))
+    }
+
+    /// Agents without a tenant of their own write to that of their key, so a new key must not change it.
+    fn choose_tenant<'a>(
+        &'a self,
+        old: Option<&'a ListedKey>,
+        keys: &'a [ListedKey],
+    ) -> Result<&'a str, Failure> {
+        if !self.keep_tenant {
+            return Ok(&self.granted_tenant);
+        }
+        let earlier = match &self.earlier_key {
+            Some(file) => read_if_present(file)?.and_then(|text| find_key(&text, keys)),
+            None => None,
+        };
+        Ok(old.or(earlier).and_then(only_tenant).unwrap_or(&self.granted_tenant))
     }
 }
 
@@ -99,9 +124,27 @@ async fn await_keys(client: &Client) -> Result<Vec<ListedKey>, Failure> {
     }
 }
 
-/// `None` if the Secret has no key, or one that is unknown or revoked.
-fn key_in<'k>(secret: &Value, keys: &'k [ListedKey]) -> Option<&'k ListedKey> {
-    let text = String::from_utf8(STANDARD.decode(secret["data"][ENTRY].as_str()?).ok()?).ok()?;
-    let id = id_of(&text)?;
-    keys.iter().find(|key| key.id == id && !key.revoked)
+fn secret_entry(secret: &Value) -> Option<String> {
+    String::from_utf8(STANDARD.decode(secret["data"][ENTRY].as_str()?).ok()?).ok()
+}
+
+fn read_if_present(file: &Path) -> Result<Option<String>, Failure> {
+    match fs::read_to_string(file) {
+        Ok(text) => Ok(Some(text)),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        Err(error) => Err(Failure::input(file, error)),
+    }
+}
+
+/// Also finds a key that is revoked.
+fn find_key<'k>(text: &str, keys: &'k [ListedKey]) -> Option<&'k ListedKey> {
+    let id = id_of(text.trim())?;
+    keys.iter().find(|key| key.id == id)
+}
+
+/// `None` if the key has several tenants, or none.
+fn only_tenant(key: &ListedKey) -> Option<&str> {
+    let mut tenants = key.grants.iter().flat_map(|grant| &grant.tenants);
+    let first = tenants.next()?;
+    (first != "*" && tenants.all(|tenant| tenant == first)).then_some(first.as_str())
 }

@@ -52,11 +52,24 @@ pub(super) fn run(namespace: &Namespace, shell: &str) -> Result<(), Failure> {
         ensure(namespace.larchctl_as(&first, &["whoami"]).is_err(), "the old key stays valid")
     })?;
 
-    namespace.upgrade(&["--set=access.enforce=false,agent.tenant=,agent.labels.site=null"])?;
+    // Without a tenant in the values, the key decides: first that in the chart's Secret, and then that in the user's.
+    namespace.upgrade(&["--set=agent.tenant=", "--wait-for-jobs"])?;
+    expect_grant("nodes")?;
+    let own =
+        namespace.larchctl_as(&admin, &["key", "create", "--name=own", "--role=write", "--tenant=shop"])?;
+    let set_entry = |secret: &str, patch: Value| {
+        namespace.kubectl(&["patch", "secret", secret, "--patch", &patch.to_string()])
+    };
+    set_entry("access", json!({"stringData": {"agent-key": own}}))?;
+    set_entry("larch-agent-key", json!({"data": null}))?;
+    namespace.upgrade(&["--set=agent.labels.site=null", "--wait-for-jobs"])?;
+    expect_grant("shop")?;
+
+    namespace.upgrade(&["--set=access.enforce=false"])?;
     namespace.upgrade(&["--set=access.secret=,access.enforce=true"])?;
     namespace.kubectl(&["delete", "secret", "access"])?;
     println!(
-        "ok: agent-key: lines and events arrive with a key that may only write, and an upgrade keeps it"
+        "ok: agent-key: lines and events arrive with a key that may only write, and an upgrade keeps it and its tenant"
     );
     Ok(())
 }
