@@ -24,6 +24,7 @@ mod losses;
 mod metrics;
 mod needles;
 mod outage;
+mod outbound;
 mod push_conformance;
 mod push_log;
 mod roles;

@@ -5,12 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use http::header::{AUTHORIZATION, CONTENT_LENGTH, HOST};
+use http::header::{AUTHORIZATION, CONTENT_LENGTH};
 use http::{HeaderValue, Method, Request, Response, Uri};
+use http_body_util::Full;
+use larch_http::HttpClient;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::body::Body;
-use crate::connection::Pool;
 use crate::endpoint::Endpoint;
 use crate::error::{ClientError, SetupError};
 use crate::options::{ClientOptions, Credentials};
@@ -24,7 +25,8 @@ const TENANT: &str = "x-scope-orgid";
 /// After a call is dropped, the server may have handled its request or not.
 #[derive(Clone)]
 pub struct Client {
-    pool: Arc<Pool>,
+    http: HttpClient,
+    endpoint: Arc<Endpoint>,
     tenant: Option<String>,
     authorization: Option<HeaderValue>,
     retries: Retries,
@@ -35,11 +37,12 @@ pub struct Client {
 impl Client {
     /// Reads the TLS files. The first request connects.
     pub fn new(endpoint: Endpoint, options: &ClientOptions) -> Result<Self, SetupError> {
-        let tls = options.tls.config(endpoint.scheme)?;
+        let authorization = options.credentials.as_ref().map(Credentials::header).transpose()?;
         Ok(Self {
-            pool: Arc::new(Pool::new(endpoint, tls)),
+            http: HttpClient::new(&options.http(&endpoint)?),
             tenant: options.tenant.clone(),
-            authorization: options.credentials.as_ref().map(Credentials::header).transpose()?,
+            authorization: authorization.or(endpoint.url.authorization.clone()),
+            endpoint: Arc::new(endpoint),
             retries: options.retries,
             timeout: options.timeout,
             max_response_bytes: options.max_response_bytes,
@@ -47,7 +50,7 @@ impl Client {
     }
 
     pub fn endpoint(&self) -> &Endpoint {
-        &self.pool.endpoint
+        &self.endpoint
     }
 
     /// A clone that acts for another tenant.
@@ -113,31 +116,31 @@ impl Client {
             let pause = self.retries.pause(retries, repetition, &outcome);
             let Some(pause) = pause.filter(|pause| *pause < remaining) else { return outcome };
             // Closes the connection, so that a load balancer can choose another server.
-            drop(outcome);
+            if let Ok(response) = outcome {
+                response.into_body().into_inner().close();
+            }
             sleep(pause).await;
             retries += 1;
         }
     }
 
     async fn send_once(&self, request: Request<Bytes>) -> Result<Response<Body>, ClientError> {
-        let mut connection = self.pool.take().await?;
-        let response = connection.send(request).await;
-        let response = response.map_err(|error| ClientError::broken(self.endpoint(), &error))?;
-        Ok(response.map(|incoming| Body::new(incoming, connection, Arc::clone(&self.pool), self.timeout)))
+        let response = self.http.stream(request.map(Full::new)).await;
+        let response = response.map_err(|error| ClientError::from_http(self.endpoint(), error))?;
+        Ok(response.map(|body| Body::new(body, Arc::clone(&self.endpoint), self.timeout)))
     }
 
-    /// Adds the path prefix, and the headers that the request lacks.
+    /// Adds the server, the path prefix, and the headers that the request lacks.
     fn complete(&self, request: &mut Request<Bytes>) -> Result<(), http::Error> {
-        let Endpoint { prefix, authority, .. } = self.endpoint();
-        if !prefix.is_empty() {
-            *request.uri_mut() = Uri::try_from(format!("{prefix}{}", request.uri()))?;
-        }
+        let Endpoint { url, prefix, .. } = self.endpoint();
+        let mut parts = url.uri.clone().into_parts();
+        parts.path_and_query = Some(format!("{prefix}{}", request.uri()).try_into()?);
+        *request.uri_mut() = Uri::from_parts(parts)?;
         // Some proxies refuse a POST without a length, and hyper sends none for an empty body.
         if request.method() == Method::POST && request.body().is_empty() {
             request.headers_mut().entry(CONTENT_LENGTH).or_insert(HeaderValue::from(0));
         }
         let headers = request.headers_mut();
-        headers.entry(HOST).or_insert(HeaderValue::try_from(authority)?);
         if let Some(tenant) = &self.tenant {
             headers.entry(TENANT).or_insert(HeaderValue::try_from(tenant)?);
         }

@@ -3,20 +3,20 @@
 use std::fmt;
 use std::str::FromStr;
 
-use http::Uri;
+use larch_http::{Url, split_credentials};
 
 use crate::error::SetupError;
 
 /// Address of a server: `host:port`, or a URL with an optional path prefix, such as `https://host/logs`.
 ///
-/// The scheme `https+insecure` accepts any certificate.
+/// The scheme `https+insecure` accepts any certificate. `user:password@` before the host is sent, and never printed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Endpoint {
-    /// As the user wrote it, for errors.
+    /// As the user wrote it, for errors. It has no credentials.
     text: String,
     pub(crate) scheme: Scheme,
-    /// Value of the header `Host`.
-    pub(crate) authority: String,
+    /// Its scheme is `http` or `https`.
+    pub(crate) url: Url,
     /// An IPv6 address has no brackets here.
     pub(crate) host: String,
     pub(crate) port: u16,
@@ -52,9 +52,12 @@ impl Endpoint {
         is_same_host && self.port == other.port && self.prefix == other.prefix
     }
 
-    /// The same scheme, port and prefix on another host. An IPv6 address needs its brackets.
+    /// The same scheme, credentials, port and prefix on another host. An IPv6 address needs its brackets.
     pub fn with_host(&self, host: &str) -> Result<Self, SetupError> {
-        format!("{}://{host}:{}{}", self.scheme.name(), self.port, self.prefix).parse()
+        let mut other: Self =
+            format!("{}://{host}:{}{}", self.scheme.name(), self.port, self.prefix).parse()?;
+        other.url.authorization.clone_from(&self.url.authorization);
+        Ok(other)
     }
 }
 
@@ -62,30 +65,25 @@ impl FromStr for Endpoint {
     type Err = SetupError;
 
     fn from_str(text: &str) -> Result<Self, SetupError> {
+        let (text, authorization) = split_credentials(text);
         if text.contains('@') {
             return Err(SetupError::CredentialsInAddress);
         }
         let invalid =
-            |problem: &str| SetupError::Address { address: text.to_owned(), problem: problem.to_owned() };
-        let (scheme, rest) = text.split_once("://").unwrap_or(("http", text));
+            |problem: &str| SetupError::Address { address: text.clone(), problem: problem.to_owned() };
+        let (scheme, rest) = text.split_once("://").unwrap_or(("http", &text));
         let scheme = Scheme::ALL.into_iter().find(|known| known.name().eq_ignore_ascii_case(scheme));
         let scheme = scheme.ok_or_else(|| invalid("the scheme must be http, https or https+insecure"))?;
-        let uri = format!("http://{rest}").parse::<Uri>().map_err(|error| invalid(&error.to_string()))?;
-        let authority = uri.authority().filter(|authority| !authority.host().is_empty());
-        let authority = authority.ok_or_else(|| invalid("the host is missing"))?;
-        let port = match authority.port_u16() {
-            Some(port) => port,
-            None if authority.as_str() != authority.host() => return Err(invalid("invalid port number")),
-            None if scheme == Scheme::Http => 80,
-            None => 443,
-        };
+        let (protocol, default_port) = if scheme == Scheme::Http { ("http", 80) } else { ("https", 443) };
+        let url = format!("{protocol}://{rest}").parse::<Url>();
+        let uri = url.map_err(|error| invalid(&error.to_string()))?.uri;
         Ok(Self {
-            text: text.to_owned(),
             scheme,
-            authority: authority.to_string(),
-            host: authority.host().trim_matches(['[', ']']).to_owned(),
-            port,
+            host: uri.host().unwrap_or_default().trim_matches(['[', ']']).to_owned(),
+            port: uri.port_u16().unwrap_or(default_port),
             prefix: uri.path().trim_end_matches('/').to_owned(),
+            url: Url { uri, authorization },
+            text,
         })
     }
 }
@@ -112,8 +110,16 @@ mod tests {
             let Endpoint { scheme, host, port, prefix, .. } = text.parse().unwrap();
             assert_eq!((scheme, host.as_str(), port, prefix.as_str()), want);
         }
-        for text in ["ftp://host", "http://", "a b", ":1", "host:99999", "host:x", "https://me:hunter2@host"]
-        {
+        for text in [
+            "ftp://host",
+            "http://",
+            "a b",
+            ":1",
+            "host:99999",
+            "host:x",
+            "ftp://me:hunter2@host",
+            "https://me:1/hunter2@host",
+        ] {
             let refusal = text.parse::<Endpoint>().expect_err(text).to_string();
             assert!(!refusal.contains("hunter2"), "{refusal}");
         }
@@ -123,6 +129,7 @@ mod tests {
     fn replaces_the_host() {
         for (text, host, want) in [
             ("larch:3100", "10.0.0.1", "http://10.0.0.1:3100"),
+            ("me:hunter2@larch", "b", "http://b:80"),
             ("https+insecure://larch/logs", "[::1]", "https+insecure://[::1]:443/logs"),
         ] {
             assert_eq!(text.parse::<Endpoint>().unwrap().with_host(host).unwrap().to_string(), want);

@@ -2,26 +2,23 @@
 
 use std::error::Error;
 use std::io;
-use std::path::PathBuf;
 use std::time::Duration;
 
 use http::StatusCode;
+use larch_http::{HttpClientError, TlsError};
+use larch_types::with_causes;
 
 /// The address or the options of a client are invalid.
 #[derive(Debug, thiserror::Error)]
 pub enum SetupError {
     #[error("{address}: {problem}")]
     Address { address: String, problem: String },
-    #[error("the address contains `@`: pass credentials separately, because addresses are printed")]
+    #[error("the address contains `@` after its host: in a password, write `/` as %2F and `?` as %3F")]
     CredentialsInAddress,
     #[error("the bearer token contains a line break or another control character")]
     Token,
-    #[error("{}: {problem}", path.display())]
-    File { path: PathBuf, problem: String },
-    #[error("the system has no CA certificates: install them, or name a file with a CA certificate")]
-    NoSystemAuthorities,
-    #[error("set up TLS: {0}")]
-    Tls(rustls::Error),
+    #[error("{}", with_causes(.0))]
+    Tls(TlsError),
     #[error("start a runtime: {0}")]
     Runtime(io::Error),
 }
@@ -38,6 +35,9 @@ pub enum ClientError {
     /// Nothing was sent, and another try would get the same certificate.
     #[error("{server}: TLS handshake failed: {cause}")]
     Tls { server: String, cause: io::Error },
+    /// Nothing was sent, and another try would fail too: the proxy or the URL needs a change.
+    #[error("{server}: {cause}")]
+    Route { server: String, cause: String },
     /// The server may have handled the request or not.
     #[error("{server}: request failed: {cause}")]
     Broken { server: String, cause: String },
@@ -59,13 +59,21 @@ impl ClientError {
     }
 
     pub(crate) fn broken(server: &impl ToString, error: &dyn Error) -> Self {
-        let mut cause = error.to_string();
-        let mut next = error.source();
-        while let Some(source) = next {
-            cause.push_str(&format!(": {source}"));
-            next = source.source();
+        Self::Broken { server: server.to_string(), cause: with_causes(error) }
+    }
+
+    pub(crate) fn from_http(server: &impl ToString, error: HttpClientError) -> Self {
+        let server = server.to_string();
+        match error {
+            HttpClientError::Connect { source, .. } => Self::Connect { server, cause: source },
+            HttpClientError::Tls { source, .. } => Self::Tls { server, cause: source },
+            HttpClientError::Broken(error) => Self::broken(&server, &error),
+            HttpClientError::Timeout(limit) => Self::Timeout { server, limit },
+            HttpClientError::TooLarge(limit) => Self::TooLarge { server, limit },
+            HttpClientError::Url(_)
+            | HttpClientError::InvalidProxy(_)
+            | HttpClientError::ProxyRefuses { .. } => Self::Route { server, cause: error.to_string() },
         }
-        Self::Broken { server: server.to_string(), cause }
     }
 
     pub(crate) fn status(status: StatusCode, body: &[u8]) -> Self {

@@ -30,15 +30,12 @@ mod api;
 mod blocking;
 mod body;
 mod client;
-mod connection;
 mod endpoint;
 mod error;
 mod options;
 mod retry;
 mod tail;
 mod target;
-mod tls;
-mod transport;
 
 pub use api::{
     Caller, CancelForce, CreatedDelete, CreatedKey, DeleteReport, DeleteRequest, DetectedField, Direction,
@@ -51,8 +48,8 @@ pub use body::Body;
 pub use client::Client;
 pub use endpoint::Endpoint;
 pub use error::{ClientError, SetupError};
-pub use options::{ClientOptions, Credentials};
+pub use larch_http::Proxies;
+pub use options::{ClientCertificate, ClientOptions, Credentials, TlsOptions};
 pub use retry::Retries;
 pub use tail::{Tail, TailEvent};
 pub use target::{percent_encode, with_query};
-pub use tls::{ClientCertificate, TlsOptions};

@@ -1,23 +1,26 @@
 //! Settings of a client.
 
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
 use http::HeaderValue;
+use larch_http::{ClientTls, HttpOptions, Proxies, basic_auth};
 use larch_types::Secret;
 
+use crate::endpoint::{Endpoint, Scheme};
 use crate::error::SetupError;
 use crate::retry::Retries;
-use crate::tls::TlsOptions;
 
 #[derive(Debug, Clone)]
 pub struct ClientOptions {
     /// Value of the header `X-Scope-OrgID`. A query may name several tenants: `a|b`.
     pub tenant: Option<String>,
+    /// They replace a user and a password in the address.
     pub credentials: Option<Credentials>,
     /// Only used for `https` addresses.
     pub tls: TlsOptions,
+    /// By default, those of the environment.
+    pub proxies: Proxies,
     pub retries: Retries,
     /// Limit for a whole call, including its retries.
     pub timeout: Duration,
@@ -32,12 +35,28 @@ pub enum Credentials {
     Bearer(Secret),
 }
 
+/// Files in PEM format.
+#[derive(Debug, Clone, Default)]
+pub struct TlsOptions {
+    /// CA certificates that replace those of the system and of `SSL_CERT_FILE`.
+    pub ca_file: Option<PathBuf>,
+    pub client_certificate: Option<ClientCertificate>,
+}
+
+/// The client's identity, for servers that ask for one.
+#[derive(Debug, Clone)]
+pub struct ClientCertificate {
+    pub cert_file: PathBuf,
+    pub key_file: PathBuf,
+}
+
 impl Default for ClientOptions {
     fn default() -> Self {
         Self {
             tenant: None,
             credentials: None,
             tls: TlsOptions::default(),
+            proxies: Proxies::from_environment(),
             retries: Retries::default(),
             // Longer than the default query timeout of a server.
             timeout: Duration::from_secs(600),
@@ -46,12 +65,27 @@ impl Default for ClientOptions {
     }
 }
 
+impl ClientOptions {
+    /// Reads the TLS files.
+    pub(crate) fn http(&self, endpoint: &Endpoint) -> Result<HttpOptions, SetupError> {
+        let text = |path: Option<&Path>| path.map(|path| path.display().to_string()).unwrap_or_default();
+        let own = self.tls.client_certificate.as_ref();
+        let tls = ClientTls {
+            cert_path: &text(own.map(|own| own.cert_file.as_path())),
+            key_path: &text(own.map(|own| own.key_file.as_path())),
+            ca_path: &text(self.tls.ca_file.as_deref()),
+            insecure_skip_verify: endpoint.scheme == Scheme::HttpsInsecure,
+            ..ClientTls::default()
+        };
+        let options = HttpOptions { proxies: self.proxies.clone(), ..HttpOptions::default() };
+        options.with_tls_for(&endpoint.url, tls).map_err(SetupError::Tls)
+    }
+}
+
 impl Credentials {
     pub(crate) fn header(&self) -> Result<HeaderValue, SetupError> {
         let text = match self {
-            Self::Basic { username, password } => {
-                format!("Basic {}", STANDARD.encode(format!("{username}:{}", password.reveal())))
-            }
+            Self::Basic { username, password } => return Ok(basic_auth(username, password.reveal())),
             Self::Bearer(token) => format!("Bearer {}", token.reveal()),
         };
         let mut value = HeaderValue::try_from(text).map_err(|_| SetupError::Token)?;

@@ -1,13 +1,13 @@
 //! Live tail: new lines over a websocket.
 
+use std::fmt;
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::StreamExt;
 use http::header::{CONNECTION, SEC_WEBSOCKET_KEY, SEC_WEBSOCKET_VERSION, UPGRADE};
 use http::{HeaderValue, Request, StatusCode};
-use hyper::upgrade::Upgraded;
-use hyper_util::rt::TokioIo;
+use larch_http::{HttpClient, Stream};
 use larch_types::Timestamp;
 use serde_json::Value;
 use tokio::time::timeout;
@@ -19,14 +19,14 @@ use tokio_tungstenite::tungstenite::protocol::{Role, WebSocketConfig};
 use tokio_tungstenite::tungstenite::{Error, Message};
 
 use crate::api::CATEGORIZE;
+use crate::body::Body;
 use crate::client::Client;
 use crate::error::ClientError;
 use crate::target::with_query;
 
 /// An open live tail.
-#[derive(Debug)]
 pub struct Tail {
-    socket: WebSocketStream<TokioIo<Upgraded>>,
+    socket: WebSocketStream<Box<dyn Stream>>,
     server: String,
 }
 
@@ -60,21 +60,25 @@ impl Client {
         headers.insert(UPGRADE, HeaderValue::from_static("websocket"));
         headers.insert(SEC_WEBSOCKET_VERSION, HeaderValue::from_static("13"));
         headers.insert(SEC_WEBSOCKET_KEY, HeaderValue::try_from(generate_key()).map_err(http::Error::from)?);
-        let mut response = self.stream(request).await?;
+        let response = self.stream(request).await?;
         let status = response.status();
         if status != StatusCode::SWITCHING_PROTOCOLS {
             let text = self.within_timeout(response.into_body().collect(self.max_response_bytes)).await?;
             return Err(ClientError::status(status, &text));
         }
         let server = self.endpoint().to_string();
-        let upgrade = hyper::upgrade::on(&mut response);
-        let upgraded = response.into_body().upgrade(upgrade).await;
-        let upgraded = upgraded.map_err(|error| ClientError::broken(&server, &error))?;
+        let upgraded = HttpClient::upgrade(response.map(Body::into_inner)).await;
+        let upgraded = upgraded.map_err(|error| ClientError::from_http(&server, error))?;
         let limit = Some(self.max_response_bytes);
         let config = WebSocketConfig::default().max_message_size(limit).max_frame_size(limit);
-        let socket =
-            WebSocketStream::from_raw_socket(TokioIo::new(upgraded), Role::Client, Some(config)).await;
+        let socket = WebSocketStream::from_raw_socket(upgraded, Role::Client, Some(config)).await;
         Ok(Tail { socket, server })
+    }
+}
+
+impl fmt::Debug for Tail {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Tail").field("server", &self.server).finish_non_exhaustive()
     }
 }
 

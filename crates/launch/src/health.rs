@@ -2,9 +2,7 @@
 
 use std::time::Duration;
 
-use larch_types::with_causes;
-
-use crate::fetch;
+use larch_http::{HttpClient, HttpOptions};
 
 /// The default of `-health.url`.
 pub(crate) const DEFAULT_URL: &str = "http://localhost:3100/ready";
@@ -20,11 +18,11 @@ pub(crate) fn check(url: &str) -> Result<(), String> {
         .enable_all()
         .build()
         .map_err(|error| format!("health check: {error}"))?;
-    match runtime.block_on(fetch::get(url, MAX_ANSWER_BYTES, TIMEOUT)) {
-        Ok((status, _)) if status.is_success() => Ok(()),
-        Ok((status, body)) => {
-            Err(format!("not ready: {status}: {}", String::from_utf8_lossy(&body).trim_end()))
-        }
-        Err(error) => Err(format!("health check: {}", with_causes(&error))),
+    let client = HttpClient::new(&HttpOptions::default());
+    let response = runtime.block_on(client.get(url, TIMEOUT, MAX_ANSWER_BYTES));
+    let response = response.map_err(|error| format!("health check: {}", error.with_causes()))?;
+    if response.status().is_success() {
+        return Ok(());
     }
+    Err(format!("not ready: {}: {}", response.status(), String::from_utf8_lossy(response.body()).trim_end()))
 }

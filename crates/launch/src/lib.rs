@@ -23,7 +23,6 @@ mod cli;
 mod cluster;
 mod console;
 mod demo;
-mod fetch;
 mod grpc_health;
 mod health;
 mod inputs;

@@ -107,7 +107,7 @@ fn install_telemetry(program: &Program, settings: &SharedSettings) -> Result<Fou
     let env = Env::system();
     let metrics = registry(settings)?;
     let log = log_options(settings, &env, &metrics);
-    let trace = trace_options(program, &settings.tracing, &env, &metrics)?;
+    let trace = trace_options(program, &settings.tracing, &env, &metrics);
     let telemetry = install(Options { log, trace }).map_err(|error| with_causes(&error))?;
     Ok(Foundation { env, metrics, telemetry })
 }
@@ -118,21 +118,19 @@ fn trace_options(
     settings: &TracingSettings,
     env: &Env,
     metrics: &Registry,
-) -> Result<Option<TraceOptions>, String> {
+) -> Option<TraceOptions> {
     if !settings.enabled || settings.otlp_endpoint.is_empty() {
-        return Ok(None);
+        return None;
     }
-    let path = &settings.otlp_ca_file;
-    let ca = (!path.is_empty()).then(|| std::fs::read(path)).transpose();
     let random = Arc::clone(&env.random);
-    Ok(Some(TraceOptions {
+    Some(TraceOptions {
         endpoint: settings.otlp_endpoint.clone(),
-        ca: ca.map_err(|error| format!("tracing.otlp_ca_file: read {path}: {error}"))?,
+        ca_file: settings.otlp_ca_file.clone(),
         service_name: program.name.to_owned(),
         sample_ratio: settings.sample_ratio,
         random: Arc::new(move || random.next_u128()),
         metrics: metrics.clone(),
-    }))
+    })
 }
 
 pub(crate) fn log_options(settings: &SharedSettings, env: &Env, metrics: &Registry) -> LogOptions {

@@ -28,7 +28,6 @@ mod buffers;
 mod clock;
 mod env;
 mod fair;
-mod http_client;
 mod job;
 mod pause;
 mod process;
@@ -46,8 +45,8 @@ pub use buffers::BufferPool;
 pub use clock::{Clock, SystemClock};
 pub use env::{Compute, Env};
 pub use fair::{FairQueue, Turn};
-pub use http_client::{Connect, ConnectError, HttpClient, HttpClientError, HttpOptions, Proxy};
 pub use job::{Job, Next, spawn_job};
+pub use larch_http::{ClientTls, Stream, TlsError, TlsVersion};
 pub use pause::Pause;
 pub use process::{Budgets, Module, ModuleState, Process, StartError, StopPhase};
 pub use random::Random;
@@ -59,10 +58,9 @@ pub use server::{
     AdminPages, BodyError, BoundedBody, BuildDetails, ExtraPort, Guard, MemberTrust, Routes, SECRET_HEADERS,
     Server, json, mark_authenticated, plain, raise_descriptor_limit,
 };
-pub use settings::{ClientAuthType, ServerSettings, ServerTlsSettings, TlsVersion, client_tls_files};
+pub use settings::{ClientAuthType, ServerSettings, ServerTlsSettings, client_tls_files};
 pub use signal::Signals;
 pub use tls::{
-    CertificateNames, ClientCertificates, ClientTls, ClusterKey, Keyring, Keys, MEMBER_PROTOCOL,
-    MemberConnector, Stream, TlsError,
+    CertificateNames, ClientCertificates, ClusterKey, Keyring, Keys, MEMBER_PROTOCOL, MemberConnector,
 };
 pub use watch::OrderedWatch;

@@ -2,11 +2,12 @@
 
 mod tls;
 
+use larch_http::TlsVersion;
 use larch_telemetry::{LogFormat, LogLevel};
 use larch_types::{ByteSize, InvalidSetting, NamedFile, Section, Span, ensure};
 use serde::{Deserialize, Serialize};
 
-pub use tls::{ClientAuthType, ServerTlsSettings, TlsVersion, client_tls_files};
+pub use tls::{ClientAuthType, ServerTlsSettings, client_tls_files};
 
 /// The `server` block.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]

@@ -13,7 +13,7 @@ pub struct TracingSettings {
     pub enabled: bool,
     /// URL of an OTLP collector (gRPC) for spans. Empty disables the export.
     pub otlp_endpoint: String,
-    /// File with the CA certificates for an `https` endpoint.
+    /// CA file that replaces the system's certificates.
     pub otlp_ca_file: String,
     /// Fraction of new traces that are exported, from 0 to 1.
     pub sample_ratio: f64,
@@ -32,11 +32,6 @@ impl Section for TracingSettings {
             self.otlp_endpoint.is_empty() || is_https || self.otlp_endpoint.starts_with("http://"),
             "otlp_endpoint",
             "must be a URL such as http://collector:4317",
-        )?;
-        ensure(
-            !(is_https && self.otlp_ca_file.is_empty()),
-            "otlp_ca_file",
-            "must be set if otlp_endpoint is https",
         )?;
         ensure((0.0..=1.0).contains(&self.sample_ratio), "sample_ratio", "must be between 0 and 1")
     }
@@ -88,10 +83,6 @@ mod tests {
             (
                 r#"{"otlp_endpoint": "collector:4317"}"#,
                 "otlp_endpoint: must be a URL such as http://collector:4317",
-            ),
-            (
-                r#"{"otlp_endpoint": "https://collector:4317"}"#,
-                "otlp_ca_file: must be set if otlp_endpoint is https",
             ),
             (r#"{"sample_ratio": 2}"#, "sample_ratio: must be between 0 and 1"),
         ] {

@@ -23,7 +23,7 @@ fn options(endpoint: String) -> Options {
     };
     let trace = TraceOptions {
         endpoint,
-        ca: None,
+        ca_file: String::new(),
         service_name: "larch".to_owned(),
         sample_ratio: 1.0,
         random: Arc::new(|| 1),

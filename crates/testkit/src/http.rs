@@ -7,7 +7,7 @@ use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
 use bytes::Bytes;
-use larch_client::{BlockingClient, ClientError, ClientOptions, Retries};
+use larch_client::{BlockingClient, ClientError, ClientOptions, Proxies, Retries};
 
 pub use larch_client::{percent_encode, with_query};
 
@@ -106,9 +106,14 @@ impl Client {
     }
 }
 
-/// A client that hides no failure of the server.
+/// A client that hides no failure of the server, and ignores the proxy of the developer.
 pub fn client_without_retries(address: SocketAddr) -> BlockingClient {
-    let options = ClientOptions { retries: Retries::NONE, timeout: DEADLINE, ..ClientOptions::default() };
+    let options = ClientOptions {
+        proxies: Proxies::NONE,
+        retries: Retries::NONE,
+        timeout: DEADLINE,
+        ..ClientOptions::default()
+    };
     BlockingClient::new(address.to_string().parse().expect("an address"), &options).expect("a client")
 }
 

@@ -24,6 +24,7 @@
 
 #![expect(clippy::expect_used, reason = "tests report failures by panicking")]
 
+pub mod certificates;
 pub mod fuzz;
 pub mod http;
 pub mod jwt;

@@ -17,8 +17,8 @@ use aws_smithy_runtime_api::client::http::{
 };
 use aws_smithy_runtime_api::client::orchestrator::{HttpRequest, HttpResponse};
 use bytes::Bytes;
+use larch_http::HttpClient;
 use larch_limits::SseType;
-use larch_runtime::HttpClient;
 use larch_store::S3Access;
 
 use crate::report::Report;

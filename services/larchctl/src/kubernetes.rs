@@ -35,12 +35,12 @@ async fn send(request: Request<Bytes>) -> Result<Value, Failure> {
     let file = Path::new(ACCOUNT).join("token");
     let token = fs::read_to_string(&file).map_err(|error| Failure::input(&file, error))?;
     let options = ClientOptions {
-        tenant: None,
         credentials: Some(Credentials::Bearer(Secret::new(token.trim()))),
         tls: TlsOptions { ca_file: Some(format!("{ACCOUNT}/ca.crt").into()), client_certificate: None },
         retries: Retries::NONE,
         timeout: TIMEOUT,
         max_response_bytes: MAX_BYTES,
+        ..ClientOptions::default()
     };
     let client = Client::new("https://kubernetes.default.svc".parse()?, &options)?;
     // The usual advice about --addr and credentials does not apply to Kubernetes.

@@ -1,8 +1,7 @@
 //! The `Authorization` header of requests to other systems.
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
 use http::HeaderValue;
+use larch_http::basic_auth;
 use larch_types::Secret;
 
 /// How to authenticate. Files are read for every request, because other programs renew them.
@@ -68,13 +67,9 @@ impl Credentials {
         match self {
             Self::None => Ok(None),
             Self::Header { scheme, text } => secret_header(scheme, text.read().await?.reveal()).map(Some),
-            Self::Basic { user, password } => basic_header(user, &password.read().await?).map(Some),
+            Self::Basic { user, password } => Ok(Some(basic_auth(user, password.read().await?.reveal()))),
         }
     }
-}
-
-pub(crate) fn basic_header(user: &str, password: &Secret) -> Result<HeaderValue, CredentialsError> {
-    secret_header("Basic", &STANDARD.encode(format!("{user}:{}", password.reveal())))
 }
 
 fn secret_header(scheme: &str, text: &str) -> Result<HeaderValue, CredentialsError> {
@@ -82,32 +77,4 @@ fn secret_header(scheme: &str, text: &str) -> Result<HeaderValue, CredentialsErr
         HeaderValue::from_str(&format!("{scheme} {text}")).map_err(|_| CredentialsError::Header)?;
     value.set_sensitive(true);
     Ok(value)
-}
-
-/// Splits `http://user:password@host/path`.
-pub(crate) fn split_credentials(url: &str) -> (String, Option<(String, Secret)>) {
-    let Some((scheme, rest)) = url.split_once("://") else { return (url.to_owned(), None) };
-    let end = rest.find('/').unwrap_or(rest.len());
-    let Some(at) = rest[..end].rfind('@') else { return (url.to_owned(), None) };
-    let (user, password) = rest[..at].split_once(':').unwrap_or((&rest[..at], ""));
-    let decoded = |text: &str| {
-        let form =
-            larch_api::Form::parse(b"", &format!("x={}", text.replace('+', "%2B"))).unwrap_or_default();
-        form.get("x").to_owned()
-    };
-    (format!("{scheme}://{}", &rest[at + 1..]), Some((decoded(user), Secret::new(decoded(password)))))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn credentials_are_not_part_of_the_name() {
-        let (url, user) = split_credentials("https://bob:p%40ss@alerts.example:9093/am");
-        assert_eq!(url, "https://alerts.example:9093/am");
-        let (name, password) = user.unwrap();
-        assert_eq!((name.as_str(), password.reveal()), ("bob", "p@ss"));
-        assert_eq!(split_credentials("http://a:1/x@y").1, None);
-    }
 }

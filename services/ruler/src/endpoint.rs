@@ -4,18 +4,19 @@
 //! whose 200 would look like a delivery. Secrets only go to the configured server.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use http::header::{AUTHORIZATION, LOCATION, USER_AGENT};
-use http::{HeaderMap, HeaderValue, Method, Request, Response, StatusCode, Uri};
+use http::{HeaderMap, HeaderValue, Method, Request, Response, StatusCode};
+use larch_http::{
+    ClientTls, HttpClient, HttpClientError, HttpOptions, InvalidProxy, Proxies, TlsError, split_credentials,
+};
 use larch_limits::RemoteWriteTls;
-use larch_runtime::{ClientTls, HttpClient, HttpClientError, HttpOptions, Proxy, TlsError};
 use parking_lot::Mutex;
 use url::{Position, Url};
 
-use crate::credentials::{Credentials, CredentialsError, basic_header, split_credentials};
+use crate::credentials::{Credentials, CredentialsError};
 
 /// Responses say little.
 const MAX_RESPONSE_BYTES: usize = 64 << 10;
@@ -28,13 +29,13 @@ const MIN_TOKEN_BYTES: usize = 8;
 const MAX_REDIRECTS: usize = 10;
 
 pub(crate) struct EndpointSettings {
-    /// Without credentials.
+    /// A user and a password in it apply if `credentials` has none.
     pub(crate) url: String,
     /// Sensitive values are secrets.
     pub(crate) headers: HeaderMap,
     pub(crate) credentials: Credentials,
     pub(crate) tls: RemoteWriteTls,
-    /// Empty for direct connections.
+    /// Empty leaves the choice to the environment.
     pub(crate) proxy_url: String,
     pub(crate) follows_redirects: bool,
     /// For a request with all its redirects.
@@ -43,8 +44,10 @@ pub(crate) struct EndpointSettings {
 
 pub(crate) struct Endpoint {
     settings: EndpointSettings,
+    /// Without credentials.
     url: Url,
-    proxy: Option<Proxy>,
+    url_authorization: Option<HeaderValue>,
+    proxies: Proxies,
     /// Created on demand, because certificates are only read if TLS is used.
     clients: Mutex<BTreeMap<ClientKind, HttpClient>>,
 }
@@ -60,8 +63,8 @@ struct ClientKind {
 pub(crate) enum EndpointError {
     #[error("invalid URL")]
     Url,
-    #[error("invalid proxy_url")]
-    ProxyUrl,
+    #[error(transparent)]
+    Proxy(#[from] InvalidProxy),
     #[error(transparent)]
     Tls(#[from] TlsError),
     #[error("{}", .0.with_causes())]
@@ -77,10 +80,12 @@ pub(crate) enum EndpointError {
 impl Endpoint {
     /// Reads the certificates, but does not connect.
     pub(crate) fn new(mut settings: EndpointSettings) -> Result<Self, EndpointError> {
-        let url = Url::parse(&settings.url).ok().filter(is_http).ok_or(EndpointError::Url)?;
+        let (url, url_authorization) = split_credentials(&settings.url);
+        let url = Url::parse(&url).ok().filter(is_http).ok_or(EndpointError::Url)?;
         let agent = HeaderValue::from_static(concat!("larch/", env!("CARGO_PKG_VERSION")));
         settings.headers.insert(USER_AGENT, agent);
-        let endpoint = Self { proxy: proxy(&settings.proxy_url)?, settings, url, clients: Mutex::default() };
+        let proxies = Proxies::from_setting(&settings.proxy_url)?;
+        let endpoint = Self { settings, url, url_authorization, proxies, clients: Mutex::default() };
         endpoint.client(&endpoint.url)?;
         Ok(endpoint)
     }
@@ -130,23 +135,21 @@ impl Endpoint {
         let is_trusted = is_same_server(&self.url, url);
         let mut request = Request::new(body);
         *request.method_mut() = Method::POST;
-        *request.uri_mut() =
-            format!("{}://{}", url.scheme(), &url[Position::BeforeHost..Position::AfterQuery])
-                .parse()
-                .map_err(|_| EndpointError::Url)?;
+        *request.uri_mut() = without_user(url)?.uri;
         for (name, value) in &self.settings.headers {
             if is_trusted || !value.is_sensitive() {
                 request.headers_mut().insert(name, value.clone());
             }
         }
-        if is_trusted && let Some(authorization) = self.settings.credentials.header().await? {
-            request.headers_mut().insert(AUTHORIZATION, authorization);
+        if is_trusted {
+            let authorization = self.settings.credentials.header().await?.or(self.url_authorization.clone());
+            request.headers_mut().extend(authorization.map(|value| (AUTHORIZATION, value)));
         }
         let client = self.client(url)?;
         Ok(client.send(request, self.settings.timeout, MAX_RESPONSE_BYTES).await?)
     }
 
-    fn client(&self, url: &Url) -> Result<HttpClient, TlsError> {
+    fn client(&self, url: &Url) -> Result<HttpClient, EndpointError> {
         let kind =
             ClientKind { is_trusted: is_same_server(&self.url, url), is_secure: url.scheme() == "https" };
         let mut clients = self.clients.lock();
@@ -159,28 +162,21 @@ impl Endpoint {
             insecure_skip_verify: tls.insecure_skip_verify,
             ..ClientTls::default()
         };
-        let mut options = HttpOptions { proxy: self.proxy.clone(), ..HttpOptions::default() };
+        let mut options = HttpOptions { proxies: self.proxies.clone(), ..HttpOptions::default() };
         if kind.is_trusted {
             files = ClientTls { cert_path: &tls.cert_file, key_path: &tls.key_file, ..files };
-            options.server_name = Some(tls.server_name.clone()).filter(|name| !name.is_empty());
+            options.server_name.clone_from(&tls.server_name);
         }
-        if kind.is_secure || self.settings.proxy_url.starts_with("https://") {
-            options.tls = Some(Arc::new(files.config()?));
-        }
-        let client = HttpClient::new(&options);
+        let client = HttpClient::new(&options.with_tls_for(&without_user(url)?, files)?);
         clients.insert(kind, client.clone());
         Ok(client)
     }
 }
 
-fn proxy(url: &str) -> Result<Option<Proxy>, EndpointError> {
-    if url.is_empty() {
-        return Ok(None);
-    }
-    let (url, user) = split_credentials(url);
-    let uri: Uri = url.parse().map_err(|_| EndpointError::ProxyUrl)?;
-    let authorization = user.map(|(user, password)| basic_header(&user, &password)).transpose()?;
-    Ok(Some(Proxy { uri, authorization }))
+/// Drops the credentials that a redirect may name.
+fn without_user(url: &Url) -> Result<larch_http::Url, EndpointError> {
+    let text = format!("{}://{}", url.scheme(), &url[Position::BeforeHost..Position::AfterQuery]);
+    text.parse().or(Err(EndpointError::Url))
 }
 
 /// The target of a redirect, if the request may be repeated there.

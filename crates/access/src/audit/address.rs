@@ -1,45 +1,13 @@
 //! Finds the address of a client behind trusted proxies.
 
 use std::net::{IpAddr, SocketAddr};
-use std::str::FromStr;
 
 use axum::extract::ConnectInfo;
 use http::request::Parts;
-use larch_types::quoted;
+use larch_http::Network;
 
 /// More proxies than any request passes. With HTTP/2, 300 bytes can decode to 100,000 addresses.
 const MAX_PROXIES: usize = 64;
-
-/// A range of addresses, such as `10.0.0.0/8`. IPv4 addresses are mapped into IPv6.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Network {
-    bits: u128,
-    /// Low bits that may differ.
-    free: u32,
-    is_v4: bool,
-}
-
-impl Network {
-    fn contains(self, address: IpAddr) -> bool {
-        address.is_ipv4() == self.is_v4
-            && (bits_of(address) ^ self.bits).checked_shr(self.free).unwrap_or(0) == 0
-    }
-}
-
-impl FromStr for Network {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        let invalid = || format!("{} is neither an address nor a network such as 10.0.0.0/8", quoted(text));
-        let (address, length) =
-            text.split_once('/').map_or((text, None), |(address, length)| (address, Some(length)));
-        let address: IpAddr = address.parse().map_err(|_| invalid())?;
-        let all: u32 = if address.is_ipv4() { 32 } else { 128 };
-        let length = length.map_or(Ok(all), str::parse).map_err(|_| invalid())?;
-        let free = all.checked_sub(length).ok_or_else(invalid)?;
-        Ok(Self { bits: bits_of(address), free, is_v4: address.is_ipv4() })
-    }
-}
 
 /// The rightmost address that is no trusted proxy, in `X-Forwarded-For` followed by the address of the connection. Each
 /// proxy appends its peer, so a client can invent only entries left of its own.
@@ -62,13 +30,6 @@ pub(super) fn client_address(head: &Parts, trusted: &[Network]) -> Option<IpAddr
         }
     }
     Some(address)
-}
-
-fn bits_of(address: IpAddr) -> u128 {
-    match address {
-        IpAddr::V4(address) => address.to_ipv6_mapped().to_bits(),
-        IpAddr::V6(address) => address.to_bits(),
-    }
 }
 
 #[cfg(test)]

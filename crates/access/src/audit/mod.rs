@@ -40,13 +40,14 @@ use axum::response::Response;
 use http::StatusCode;
 use http::request::Parts;
 use larch_api::Denial;
+use larch_http::Network;
 use larch_role::Host;
 use larch_runtime::{Scope, StartError, StopPhase, plain};
 use larch_telemetry::Registry;
 use larch_types::{ErrorKind, TenantId};
 use tracing::{info, warn};
 
-use self::address::{Network, client_address};
+use self::address::client_address;
 use self::capture::Capture;
 use self::journal::{Journal, Rank};
 use self::observe::{PendingRecord, PendingSummary, answer_denial};

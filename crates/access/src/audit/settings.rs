@@ -1,9 +1,8 @@
 //! The block `access.audit`.
 
+use larch_http::{InvalidNetwork, Network};
 use larch_types::{ByteSize, InvalidSetting, Span, TenantId, ensure};
 use serde::{Deserialize, Serialize};
-
-use super::address::Network;
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -60,7 +59,10 @@ impl AuditSettings {
     }
 
     pub(super) fn parsed_proxies(&self) -> Result<Vec<Network>, InvalidSetting> {
-        let invalid = |reason: String| InvalidSetting { key: "audit.trusted_proxies".to_owned(), reason };
+        let invalid = |error: InvalidNetwork| InvalidSetting {
+            key: "audit.trusted_proxies".to_owned(),
+            reason: error.to_string(),
+        };
         self.trusted_proxies.iter().map(|text| text.parse().map_err(invalid)).collect()
     }
 }

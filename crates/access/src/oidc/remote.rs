@@ -1,16 +1,14 @@
 //! Requests to the provider: its discovery document, its keys, and the last steps of a login.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD as BASE64;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, USER_AGENT};
 use http::request::Builder;
 use http::{Request, Response, StatusCode};
-use larch_runtime::{ClientTls, HttpClient, HttpOptions, StartError};
+use larch_http::{ClientTls, HttpClient, HttpOptions, basic_auth};
+use larch_runtime::StartError;
 use larch_types::{Secret, quoted, with_causes};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -73,10 +71,10 @@ pub(crate) enum RemoteError {
 impl Remote {
     pub(super) fn new(settings: &OidcSettings) -> Result<Self, StartError> {
         let mut options = HttpOptions::default();
-        if protected_url(&settings.issuer).is_ok_and(|url| url.scheme() == "https") {
-            let tls = ClientTls { ca_path: &settings.ca_file, ..ClientTls::default() }.config();
+        if let Ok(issuer) = settings.issuer.parse() {
+            let tls = ClientTls { ca_path: &settings.ca_file, ..ClientTls::default() };
             let failed = |error| StartError::new(format!("access.oidc.ca_file: {}", with_causes(&error)));
-            options.tls = Some(Arc::new(tls.map_err(failed)?));
+            options = options.with_tls_for(&issuer, tls).map_err(failed)?;
         }
         let client = HttpClient::new(&options);
         Ok(Self(Box::new(move |request| {
@@ -129,8 +127,7 @@ impl Remote {
             {
                 let [user, password] =
                     [client_id, secret].map(|text| byte_serialize(text.as_bytes()).collect::<String>());
-                let encoded = BASE64.encode(format!("{user}:{password}"));
-                request = request.header(AUTHORIZATION, format!("Basic {encoded}"));
+                request = request.header(AUTHORIZATION, basic_auth(user, password));
             }
             secret => fields.extend([("client_id", client_id), ("client_secret", secret)]),
         }

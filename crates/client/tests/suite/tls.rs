@@ -144,9 +144,9 @@ fn errors_name_the_file() {
     let missing = authority.folder.path().join("missing.pem");
     for ([ca_file, cert_file, key_file], want) in [
         ([&missing, &cert, &key], "missing.pem: No such file"),
-        ([&key, &cert, &key], "client.key: no certificate in PEM format"),
-        ([&cert, &cert, &cert], "client.pem: no private key in PEM format"),
-        ([&cert, &cert, &other_key], "other.key: not the key of "),
+        ([&key, &cert, &key], "client.key holds no certificate in PEM form"),
+        ([&cert, &cert, &cert], "client.pem holds no private key in PEM form"),
+        ([&cert, &cert, &other_key], "other.key do not belong together"),
     ] {
         let certificate = ClientCertificate { cert_file: cert_file.clone(), key_file: key_file.clone() };
         let tls = TlsOptions { ca_file: Some(ca_file.clone()), client_certificate: Some(certificate) };

@@ -9,14 +9,14 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use larch_config::{Problem, without_credentials};
+use larch_http::{HttpClient, HttpOptions};
 use larch_limits::Overrides;
 use larch_role::TenantLimits;
 use larch_runtime::{Env, Job, Module, Next, Scope, StartError, spawn_job};
 use larch_telemetry::{Family, Gauge, Registry, Spec};
-use larch_types::{TenantId, Timestamp, with_causes};
+use larch_types::{TenantId, Timestamp};
 use tracing::{info, warn};
 
-use crate::fetch;
 use crate::loaded::LoadedSettings;
 use document::{Base, Document, NamedText, read_documents};
 
@@ -26,6 +26,7 @@ struct Source {
     /// Paths or URLs.
     files: Vec<String>,
     base: Base,
+    client: HttpClient,
 }
 
 /// The parser rejects larger documents.
@@ -44,6 +45,8 @@ impl Source {
                 operational_node: loaded.operational_node.clone(),
                 retention_enabled: loaded.retention_enabled,
             },
+            // Many servers close an idle connection just when the next reload is due.
+            client: HttpClient::new(&HttpOptions { max_idle_per_host: 0, ..HttpOptions::default() }),
         }
     }
 
@@ -52,23 +55,22 @@ impl Source {
         let mut texts = Vec::new();
         for file in &self.files {
             let name = without_credentials(file);
-            let text = fetch_one(file).await.map_err(|error| format!("{name}: {error}"))?;
+            let text = fetch_one(&self.client, file).await.map_err(|error| format!("{name}: {error}"))?;
             texts.push(NamedText { name, text });
         }
         Ok(texts)
     }
 }
 
-async fn fetch_one(file: &str) -> Result<String, String> {
+async fn fetch_one(client: &HttpClient, file: &str) -> Result<String, String> {
     if !file.starts_with("http://") && !file.starts_with("https://") {
         return tokio::fs::read_to_string(file).await.map_err(|error| format!("cannot read: {error}"));
     }
-    let (status, body) =
-        fetch::get(file, MAX_BYTES, FETCH_TIMEOUT).await.map_err(|error| with_causes(&error))?;
-    if !status.is_success() {
-        return Err(status.to_string());
+    let response = client.get(file, FETCH_TIMEOUT, MAX_BYTES).await.map_err(|error| error.with_causes())?;
+    if !response.status().is_success() {
+        return Err(response.status().to_string());
     }
-    String::from_utf8(body.to_vec()).map_err(|_| "not UTF-8".to_owned())
+    String::from_utf8(response.body().to_vec()).map_err(|_| "not UTF-8".to_owned())
 }
 
 /// Reads the overrides files as the start does, and returns their warnings. The error is the text to show.

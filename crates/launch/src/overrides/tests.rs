@@ -36,7 +36,7 @@ fn read_over(limits_config: &str, files: &[&str]) -> Result<Document, Problems> 
 
 fn reload(files: Vec<String>, metrics: &Registry, limits: TenantLimits) -> Reload {
     Reload {
-        source: Source { files, base: base("{}") },
+        source: Source { files, base: base("{}"), client: HttpClient::new(&HttpOptions::default()) },
         limits,
         metrics: ReloadMetrics { successful: metrics.gauge(SUCCESSFUL).with([]), hash: metrics.gauge(HASH) },
         hash: String::new(),

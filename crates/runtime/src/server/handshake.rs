@@ -13,13 +13,14 @@ use std::pin::pin;
 use std::sync::Arc;
 
 use futures_util::future::select;
+use larch_http::Stream;
 use rustls::pki_types::CertificateDer;
 use rustls::server::Acceptor;
 use tokio::sync::watch;
 use tokio_rustls::LazyConfigAcceptor;
 
 use crate::server::anonymous::MeteredSocket;
-use crate::tls::{CertificateNames, ClusterKey, KEY_DOMAIN, Keyring, PortTls, Stream, buffered};
+use crate::tls::{CertificateNames, ClusterKey, KEY_DOMAIN, Keyring, PortTls, buffered};
 
 /// First byte of a TLS handshake. No HTTP request starts with it.
 const TLS_HANDSHAKE: u8 = 0x16;

@@ -40,18 +40,6 @@ pub enum ClientAuthType {
     RequireAndVerifyClientCert,
 }
 
-/// The minimum TLS version. The two oldest values mean 1.2, because older versions are not supported.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum TlsVersion {
-    #[default]
-    #[serde(rename = "")]
-    Unset,
-    VersionTLS10,
-    VersionTLS11,
-    VersionTLS12,
-    VersionTLS13,
-}
-
 impl ClientAuthType {
     /// Whether client certificates are verified.
     pub fn verifies(self) -> bool {

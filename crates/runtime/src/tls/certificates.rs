@@ -3,13 +3,13 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use larch_http::{ClientTls, TlsError, TlsVersion};
 use larch_telemetry::Registry;
 use larch_types::with_causes;
 use parking_lot::Mutex;
 use rustls::ClientConfig;
 
-use super::{CertificateNames, ClientTls, TlsError};
-use crate::settings::TlsVersion;
+use super::CertificateNames;
 use crate::{Env, FileWatch, Scope};
 
 /// TLS with configured certificates. Clones share the same state.
@@ -83,10 +83,10 @@ impl Source {
         let [cert_path, key_path, ca_path] = &self.paths;
         let insecure_skip_verify = self.insecure_skip_verify;
         let min_version = self.min_version;
-        let (mut config, names) =
+        let (mut config, chain) =
             ClientTls { cert_path, key_path, ca_path, insecure_skip_verify, min_version }.read()?;
         config.alpn_protocols.clone_from(&self.protocols);
-        Ok(Version { config: Arc::new(config), names })
+        Ok(Version { config: Arc::new(config), names: CertificateNames::of_chain(&chain) })
     }
 }
 

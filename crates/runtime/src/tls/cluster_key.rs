@@ -6,6 +6,7 @@
 
 use std::sync::Arc;
 
+use larch_http::{TlsError, TlsVersion, crypto_provider};
 use larch_types::Secret;
 use ring::hkdf::{HKDF_SHA256, KeyType, Salt};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
@@ -19,8 +20,6 @@ use rustls::{
     CertificateError, ClientConfig, DigitallySignedStruct, DistinguishedName, Error, PeerIncompatible,
     ServerConfig, SignatureScheme,
 };
-
-use super::{SINCE_1_3, TlsError, provider};
 
 /// No real server has a name below `.invalid` (RFC 2606).
 pub(crate) const KEY_DOMAIN: &str = ".larch.invalid";
@@ -47,7 +46,7 @@ impl ClusterKey {
     }
 
     fn try_derive(secret: Secret) -> Result<Self, Error> {
-        let provider = provider();
+        let provider = crypto_provider();
         let seed: [u8; 32] = expand(&secret, b"key")?;
         let private = PrivatePkcs8KeyDer::from([&PKCS8_HEAD[..], &seed].concat());
         let private = provider.key_provider.load_private_key(private.into())?;
@@ -55,11 +54,11 @@ impl ClusterKey {
         let own = Arc::new(CertifiedKey::new(vec![public.clone().into()], private));
         let verifier = Arc::new(SameKey { public, algorithms: provider.signature_verification_algorithms });
         let mut server = ServerConfig::builder_with_provider(Arc::clone(&provider))
-            .with_protocol_versions(&SINCE_1_3)?
+            .with_protocol_versions(TlsVersion::VersionTLS13.and_later())?
             .with_client_cert_verifier(Arc::clone(&verifier) as _)
             .with_cert_resolver(Arc::new(AlwaysResolvesServerRawPublicKeys::new(Arc::clone(&own))));
         let mut client = ClientConfig::builder_with_provider(provider)
-            .with_protocol_versions(&SINCE_1_3)?
+            .with_protocol_versions(TlsVersion::VersionTLS13.and_later())?
             .dangerous()
             .with_custom_certificate_verifier(verifier)
             .with_client_cert_resolver(Arc::new(AlwaysResolvesClientRawPublicKeys::new(own)));

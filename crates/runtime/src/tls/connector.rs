@@ -3,6 +3,7 @@
 use std::io;
 use std::sync::Arc;
 
+use larch_http::Stream;
 use larch_types::Address;
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
@@ -11,7 +12,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
-use super::{ClientCertificates, Keyring, Stream, buffered};
+use super::{ClientCertificates, Keyring, buffered};
 
 /// Application protocol (ALPN) that a gRPC port chooses if certificates make members there. It means HTTP/2.
 pub const MEMBER_PROTOCOL: &[u8] = b"larch-member";

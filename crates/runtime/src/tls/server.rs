@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
+use larch_http::{Pem, TlsError, TlsVersion, crypto_provider};
 use rustls::ServerConfig;
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::CertificateDer;
 use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
 
-use super::{Pem, TlsError, pair_error, provider, versions};
-use crate::settings::{ClientAuthType, ServerTlsSettings, TlsVersion};
+use crate::settings::{ClientAuthType, ServerTlsSettings};
 
 /// One version of the certificate, the key and the client authorities of a port.
 pub(crate) struct PortTls {
@@ -30,17 +30,17 @@ impl PortTls {
         min_version: TlsVersion,
         alpn: &[&[u8]],
     ) -> Result<Self, TlsError> {
-        let provider = provider();
+        let provider = crypto_provider();
         let verifier = verifier(settings, Arc::clone(&provider))?;
         let builder = ServerConfig::builder_with_provider(provider)
-            .with_protocol_versions(versions(min_version))
+            .with_protocol_versions(min_version.and_later())
             .map_err(TlsError::Versions)?
             .with_client_cert_verifier(Arc::clone(&verifier));
         let chain = given("the certificate", &settings.cert, &settings.cert_file)?;
         let key = given("the key", settings.key.reveal(), &settings.key_file)?;
         let mut config = builder
             .with_single_cert(chain.certificates()?, key.key()?)
-            .map_err(|error| pair_error(&chain, &key, error))?;
+            .map_err(|error| chain.mismatch(&key, error))?;
         config.alpn_protocols = alpn.iter().map(|name| name.to_vec()).collect();
         // A resumed session skips the verification, so it would outlive the client's certificate and its authority.
         if settings.client_auth_type.verifies() {

@@ -12,7 +12,7 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use larch_runtime::TlsError;
+use larch_http::TlsError;
 
 use crate::backing::{Backing, Sse};
 use crate::directory::{Directory, UNFINISHED};

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use larch_runtime::{ClientTls, HttpOptions};
+use larch_http::{ClientTls, HttpOptions, Proxies};
 use larch_telemetry::{Registry, Spec};
 use larch_types::Span;
 use object_store::RetryConfig;
@@ -73,14 +73,18 @@ impl HttpConfig {
         environment: &Environment<'_>,
     ) -> Result<Connections, OpenError> {
         Ok(Connections::new(
-            &self.options(speaks_tls)?,
+            &self.options(speaks_tls, environment)?,
             self.head_timeout,
             environment.registry.counter(REQUESTS),
         ))
     }
 
     /// Reads certificates only if TLS is used.
-    pub(super) fn options(&self, speaks_tls: bool) -> Result<HttpOptions, OpenError> {
+    pub(super) fn options(
+        &self,
+        speaks_tls: bool,
+        environment: &Environment<'_>,
+    ) -> Result<HttpOptions, OpenError> {
         let tls = ClientTls {
             cert_path: &self.cert_path,
             key_path: &self.key_path,
@@ -93,8 +97,9 @@ impl HttpConfig {
         let tls = if speaks_tls { Some(Arc::new(tls.config().map_err(failed)?)) } else { None };
         Ok(HttpOptions {
             tls,
-            server_name: None,
-            proxy: None,
+            server_name: String::new(),
+            proxies: Proxies::from_variables(environment.variables),
+            socket: None,
             connect_timeout: CONNECT_TIMEOUT,
             handshake_timeout: self.handshake_timeout,
             idle_timeout: self.idle_timeout,

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
+use larch_http::HttpOptions;
 use larch_limits::SseType;
-use larch_runtime::HttpOptions;
 use larch_types::Secret;
 use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey, AwsCredentialProvider};
 use object_store::multipart::MultipartStore;
@@ -193,7 +193,7 @@ impl S3Config {
             region,
             endpoint: endpoint.as_str().trim_end_matches('/').to_owned(),
             is_path_style: config.in_path(&endpoint),
-            http: config.http.options(endpoint.scheme() == "https")?,
+            http: config.http.options(endpoint.scheme() == "https", environment)?,
             credentials: client.credentials().clone(),
             bucket: config.bucket,
             sse: config.sse,

@@ -4,8 +4,7 @@ use std::fmt;
 
 use bytes::Bytes;
 use http::StatusCode;
-use http_body_util::{BodyExt, Limited};
-use hyper::body::Incoming;
+use larch_http::Body;
 
 /// Stores describe errors in a few hundred bytes. The rest repeats the request.
 const MAX_BODY_BYTES: usize = 16 << 10;
@@ -43,9 +42,8 @@ impl ErrorResponse {
     }
 
     /// Reads an error response. Also returns its body.
-    pub(super) async fn read(status: StatusCode, body: Incoming) -> (Self, Bytes) {
-        let body = Limited::new(body, MAX_BODY_BYTES).collect().await;
-        let body = body.map(|body| body.to_bytes()).unwrap_or_default();
+    pub(super) async fn read(status: StatusCode, body: Body) -> (Self, Bytes) {
+        let body = body.read_all(MAX_BODY_BYTES).await.unwrap_or_default();
         (Self::parse(status.as_u16(), &body), body)
     }
 

@@ -1,7 +1,7 @@
-//! HTTP client for `object_store`.
+//! Lets `object_store` use the HTTP client of Larch.
 //!
-//! Larch brings its own client for three reasons: the whole process uses the same TLS implementation, all HTTP settings
-//! of the configuration take effect, and error responses keep the store's explanation. It does not retry requests.
+//! So all HTTP settings of the configuration take effect, and error responses keep the store's explanation. It does not
+//! retry requests.
 
 mod answer;
 
@@ -11,15 +11,13 @@ use async_trait::async_trait;
 use http::header::USER_AGENT;
 use http::uri::Scheme;
 use http::{HeaderValue, StatusCode};
+use http_body::Body as _;
 use http_body_util::BodyExt;
-use hyper::body::Body;
-use hyper_util::client::legacy::Client;
-use hyper_util::rt::{TokioExecutor, TokioTimer};
-use larch_runtime::{Connect, HttpOptions};
+use larch_http::{Body, HttpClientError, HttpOptions};
 use larch_telemetry::{Counter, Family};
 use object_store::client::{
-    HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpRequestBody, HttpResponse,
-    HttpResponseBody, HttpService,
+    HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpResponseBody,
+    HttpService,
 };
 use object_store::{ClientConfigKey, ClientOptions};
 
@@ -32,7 +30,7 @@ pub(crate) const SLOWEST_BYTES_PER_SECOND: u64 = 1 << 20;
 /// Connection pool for a store and its token services.
 #[derive(Debug, Clone)]
 pub(crate) struct Connections {
-    client: Client<Connect, HttpRequestBody>,
+    client: larch_http::HttpClient,
     head_timeout: Duration,
     requests: Family<Counter, 2>,
 }
@@ -41,13 +39,7 @@ impl Connections {
     /// `head_timeout` limits the wait for the response headers after the request is sent. `requests` has the labels
     /// status and method.
     pub(crate) fn new(options: &HttpOptions, head_timeout: Duration, requests: Family<Counter, 2>) -> Self {
-        let client = Client::builder(TokioExecutor::new())
-            .pool_timer(TokioTimer::new())
-            .timer(TokioTimer::new())
-            .pool_idle_timeout(options.idle_timeout)
-            .pool_max_idle_per_host(options.max_idle_per_host)
-            .build(Connect::new(options));
-        Self { client, head_timeout, requests }
+        Self { client: larch_http::HttpClient::new(options), head_timeout, requests }
     }
 }
 
@@ -100,17 +92,14 @@ impl HttpService for Requests {
 }
 
 impl Requests {
-    async fn exchange(
-        &self,
-        request: HttpRequest,
-    ) -> Result<http::Response<hyper::body::Incoming>, HttpError> {
+    async fn exchange(&self, request: HttpRequest) -> Result<http::Response<Body>, HttpError> {
         let to_send = request.body().size_hint().exact().unwrap_or(0);
         let sending = Duration::from_secs(to_send / SLOWEST_BYTES_PER_SECOND);
         let limit = self.connections.head_timeout + sending;
-        match tokio::time::timeout(limit, self.connections.client.request(request)).await {
+        match tokio::time::timeout(limit, self.connections.client.stream(request)).await {
             Ok(Ok(response)) => Ok(response),
-            Ok(Err(error)) if error.is_connect() => Err(HttpError::new(HttpErrorKind::Connect, error)),
-            Ok(Err(error)) => Err(HttpError::new(HttpErrorKind::Request, error)),
+            Ok(Err(error @ HttpClientError::Broken(_))) => Err(HttpError::new(HttpErrorKind::Request, error)),
+            Ok(Err(error)) => Err(HttpError::new(HttpErrorKind::Connect, error)),
             Err(_) => Err(HttpError::new(HttpErrorKind::Timeout, RequestFailure::Late(limit))),
         }
     }

@@ -12,9 +12,10 @@ use opentelemetry_proto::transform::trace::tonic::group_spans_by_resource_and_sc
 use opentelemetry_sdk::trace::SpanData;
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 use tokio::time::{Instant, timeout_at};
-use tonic::transport::{Channel, Endpoint};
-use tonic::{Code, Status};
+use tonic::transport::Channel;
+use tonic::{Code, Request, Status};
 
+use super::collector::CollectorAddress;
 use super::queue::Message;
 use crate::metrics::Counter;
 
@@ -25,7 +26,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Exports spans until [`SpanQueue::finish`] is called. The caller spawns it.
 pub struct ExportTask {
-    pub(crate) endpoint: Endpoint,
+    pub(crate) collector: CollectorAddress,
     pub(crate) resource: ResourceAttributesWithSchema,
     pub(crate) messages: mpsc::Receiver<Message>,
     pub(crate) exported: Counter,
@@ -64,7 +65,7 @@ impl ExportTask {
     /// # Cancel safety
     /// Dropping the future loses the spans that were not sent yet, and nothing else.
     pub async fn run(mut self) {
-        let mut client = TraceServiceClient::new(self.endpoint.connect_lazy());
+        let mut client = TraceServiceClient::new(self.collector.channel());
         let mut failing = false;
         loop {
             let batch = self.next_batch().await;
@@ -107,7 +108,7 @@ impl ExportTask {
     ) -> bool {
         let count = spans.len() as u64;
         let resource_spans = group_spans_by_resource_and_scope(spans, &self.resource);
-        let sent = send(client, ExportTraceServiceRequest { resource_spans }).await;
+        let sent = send(client, self.collector.request(ExportTraceServiceRequest { resource_spans })).await;
         match sent {
             Ok(rejected) => {
                 self.rejected.add(rejected.min(count));
@@ -131,7 +132,7 @@ impl ExportTask {
 /// Sends a request and returns the number of refused spans.
 async fn send(
     client: &mut TraceServiceClient<Channel>,
-    request: ExportTraceServiceRequest,
+    request: Request<ExportTraceServiceRequest>,
 ) -> Result<u64, Status> {
     let sent = tokio::time::timeout(TIMEOUT, client.export(request)).await;
     let response = sent.unwrap_or_else(|_| {

@@ -56,7 +56,7 @@ fn trace_options(metrics: &Registry, address: &str) -> TraceOptions {
     let next = AtomicU64::new(1);
     TraceOptions {
         endpoint: format!("http://{address}"),
-        ca: None,
+        ca_file: String::new(),
         service_name: "larch-test".to_owned(),
         sample_ratio: 1.0,
         random: Arc::new(move || u128::from(next.fetch_add(1, Ordering::Relaxed))),
@@ -224,9 +224,11 @@ async fn only_trusted_collectors_receive_spans() {
         let tls = ServerTlsConfig::new().identity(Identity::from_pem(&own.0, &own.1));
         let server = Server::builder().tls_config(tls).unwrap();
         let collector = Collector::default();
+        let ca_file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&ca_file, ca).unwrap();
         let change = |options: &mut TraceOptions| {
             options.endpoint = options.endpoint.replace("http:", "https:");
-            options.ca = Some(ca.clone().into_bytes());
+            options.ca_file = ca_file.path().display().to_string();
         };
         let metrics = exported_to(server, &collector, change, || drop(info_span!("span"))).await;
         assert!(metrics.contains(outcome), "{metrics}");

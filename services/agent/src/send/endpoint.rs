@@ -4,11 +4,12 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use http::header::{AUTHORIZATION, CONTENT_TYPE, USER_AGENT};
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Response, StatusCode};
-use larch_runtime::{Env, HttpClient};
+use larch_http::{HttpClient, Url};
+use larch_runtime::Env;
 
 use super::oauth::Tokens;
 use super::settings::ClientSettings;
-use crate::connection::{Url, http_client, read_secret, secret_header};
+use crate::connection::{http_client, read_secret, secret_header};
 
 const TENANT_HEADER: HeaderName = HeaderName::from_static("x-scope-orgid");
 
@@ -33,7 +34,7 @@ pub(crate) struct Endpoint {
 impl Endpoint {
     /// Reads the certificates, but does not connect.
     pub(crate) fn new(settings: &ClientSettings, env: &Env) -> Result<Self, String> {
-        let url = Url::parse(&settings.url)?;
+        let url = settings.url.parse::<Url>().map_err(|error| error.to_string())?;
         let client = http_client(&url, &settings.tls_config, &settings.proxy_url)?;
         let mut headers = HeaderMap::new();
         for (name, value) in &settings.headers {

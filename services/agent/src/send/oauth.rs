@@ -6,13 +6,14 @@ use bytes::Bytes;
 use http::Request;
 use http::header::{AUTHORIZATION, CONTENT_TYPE};
 use larch_client::percent_encode;
-use larch_runtime::{Env, HttpClient};
-use larch_types::{Monotonic, Secret};
+use larch_http::{HttpClient, Url, basic_auth};
+use larch_runtime::Env;
+use larch_types::Monotonic;
 use parking_lot::Mutex;
 use serde_json::Value;
 
 use super::settings::OAuth;
-use crate::connection::{BasicAuth, Url, http_client, read_secret};
+use crate::connection::{http_client, read_secret};
 
 /// Tokens have a few kilobytes.
 const MAX_RESPONSE_BYTES: usize = 1 << 20;
@@ -31,7 +32,7 @@ pub(super) struct Tokens {
 
 impl Tokens {
     pub(super) fn new(settings: &OAuth, env: &Env) -> Result<Self, String> {
-        let url = Url::parse(&settings.token_url)?;
+        let url = settings.token_url.parse::<Url>().map_err(|error| error.to_string())?;
         let client = http_client(&url, &settings.tls_config, &settings.proxy_url)?;
         Ok(Self { settings: settings.clone(), url, client, env: env.clone(), current: Mutex::default() })
     }
@@ -41,7 +42,7 @@ impl Tokens {
         if let Some((token, _)) = self.current.lock().as_ref().filter(|(_, renewal)| now < *renewal) {
             return Ok(token.clone());
         }
-        let failed = |reason: String| format!("no access token from {}: {reason}", self.url.host());
+        let failed = |reason: String| format!("no access token from {}: {reason}", self.url.authority());
         let response = self.client.send(self.request()?, timeout, MAX_RESPONSE_BYTES).await;
         let response = response.map_err(|error| failed(error.with_causes()))?;
         let answer: Value = serde_json::from_slice(response.body()).unwrap_or_default();
@@ -69,14 +70,10 @@ impl Tokens {
             form += &format!("&{}={}", percent_encode(name), percent_encode(value.reveal()));
         }
         let secret = read_secret(&settings.client_secret, &settings.client_secret_file)?;
-        let login = BasicAuth {
-            username: percent_encode(&settings.client_id),
-            password: Secret::new(percent_encode(&secret)),
-            password_file: String::new(),
-        };
+        let login = basic_auth(percent_encode(&settings.client_id), percent_encode(&secret));
         Request::post(self.url.uri.clone())
             .header(CONTENT_TYPE, "application/x-www-form-urlencoded")
-            .header(AUTHORIZATION, login.header()?)
+            .header(AUTHORIZATION, login)
             .body(form.into())
             .map_err(|error| error.to_string())
     }

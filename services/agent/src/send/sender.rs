@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use http::Response;
+use larch_http::Url;
 use larch_runtime::Env;
 use larch_telemetry::Throttle;
 use larch_types::{Monotonic, write_canonical};
@@ -19,7 +20,6 @@ use super::endpoint::Transport;
 use super::queue::{Batch, MIN_LIMITED_BYTES, Retry, TenantQueue};
 use super::settings::ClientSettings;
 use super::verdict::{Verdict, describe, refused_rows};
-use crate::connection::Url;
 use crate::metrics::ClientMetrics;
 
 /// Each kind of refusal is logged this often.
@@ -61,7 +61,7 @@ pub(crate) struct Sender {
 impl Outbox {
     pub(crate) fn new(settings: &ClientSettings) -> Arc<Self> {
         Arc::new(Self {
-            host: Url::parse(&settings.url).map(|url| url.host().to_owned()).unwrap_or_default(),
+            host: settings.url.parse::<Url>().map(|url| url.authority().to_owned()).unwrap_or_default(),
             settings: settings.clone(),
             arrived: Mutex::default(),
             queued_bytes: AtomicUsize::new(0),

@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 
 use http::{HeaderName, HeaderValue};
+use larch_http::Url;
 use larch_types::{ByteSize, InvalidSetting, Secret, Section, Span, ensure};
 use serde::{Deserialize, Serialize};
 
-use crate::connection::{BasicAuth, TlsSettings, Url};
+use crate::connection::{BasicAuth, TlsSettings};
 
 pub(crate) const PUSH_PATH: &str = "/loki/api/v1/push";
 
@@ -133,5 +134,5 @@ impl Section for ClientSettings {
 }
 
 fn check_url(key: &str, text: &str) -> Result<(), InvalidSetting> {
-    Url::parse(text).map(drop).map_err(|reason| InvalidSetting { key: key.to_owned(), reason })
+    ensure(text.parse::<Url>().is_ok(), key, "expected a URL such as http://larch:3100/loki/api/v1/push")
 }

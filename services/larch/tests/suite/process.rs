@@ -272,7 +272,7 @@ fn spans_leave_for_the_collector_and_its_certificates_are_read_at_the_start() {
     let output = with_config(binary(), folder.path(), &configuration(&tls)).output().unwrap();
     assert!(!output.status.success());
     let text = stderr(&output);
-    assert!(text.contains("tracing.otlp_ca_file holds no certificate in PEM form"), "{text}");
+    assert!(text.contains("tracing.otlp_ca_file: larch.yaml holds no certificate in PEM form"), "{text}");
 }
 
 #[test]

@@ -130,7 +130,10 @@ fn is_transient(error: &ClientError) -> bool {
         }
         // A server that fails after its status line can only end the body early, or append its error.
         ClientError::Decode(error) => !error.is_data(),
-        ClientError::InvalidRequest(_) | ClientError::Tls { .. } | ClientError::TooLarge { .. } => false,
+        ClientError::InvalidRequest(_)
+        | ClientError::Tls { .. }
+        | ClientError::Route { .. }
+        | ClientError::TooLarge { .. } => false,
     }
 }
 

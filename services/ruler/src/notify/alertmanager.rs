@@ -8,7 +8,7 @@ use larch_types::TenantId;
 use serde_json::{Value, json};
 
 use super::Notification;
-use crate::credentials::{Credentials, SecretSource, split_credentials};
+use crate::credentials::{Credentials, SecretSource};
 use crate::endpoint::{Endpoint, EndpointError, EndpointSettings};
 
 pub(super) struct Alertmanager {
@@ -25,12 +25,8 @@ impl Alertmanager {
         tenant: &TenantId,
     ) -> Result<Self, EndpointError> {
         let client = &settings.alertmanager_client;
-        let (address, user) = split_credentials(url);
-        let (base, query) = address.split_at(address.find('?').unwrap_or(address.len()));
-        let (user, password) = match (client.basic_auth_username.as_str(), user) {
-            ("", Some(user)) => user,
-            (name, _) => (name.to_owned(), client.basic_auth_password.clone()),
-        };
+        let (base, query) = url.split_at(url.find('?').unwrap_or(url.len()));
+        let password = SecretSource::Text(client.basic_auth_password.clone());
         let text = SecretSource::new(&client.credentials, &client.credentials_file);
         let mut headers = HeaderMap::new();
         headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
@@ -40,7 +36,7 @@ impl Alertmanager {
         let endpoint = Endpoint::new(EndpointSettings {
             url: format!("{}/api/v2/alerts{query}", base.trim_end_matches('/')),
             headers,
-            credentials: Credentials::new(&client.scheme, text, &user, SecretSource::Text(password)),
+            credentials: Credentials::new(&client.scheme, text, &client.basic_auth_username, password),
             tls: RemoteWriteTls {
                 ca_file: client.tls_ca_path.clone(),
                 cert_file: client.tls_cert_path.clone(),

@@ -8,7 +8,7 @@ use larch_proto::{decode_remote_write, encode_remote_write};
 use larch_relabel::{InvalidRelabeling, Relabeling};
 use larch_types::TenantId;
 
-use crate::credentials::{Credentials, SecretSource, split_credentials};
+use crate::credentials::{Credentials, SecretSource};
 use crate::endpoint::{Endpoint, EndpointError, EndpointSettings};
 
 pub(super) struct RemoteClient {
@@ -41,18 +41,13 @@ impl RemoteClient {
         settings: &RemoteWriteSettings,
         org: Option<&TenantId>,
     ) -> Result<Self, RemoteWriteError> {
-        let (url, user) = split_credentials(&settings.url);
         let auth = &settings.authorization;
         let basic = &settings.basic_auth;
-        let own = SecretSource::new(&basic.password, &basic.password_file);
-        let (user, password) = match (basic.username.as_str(), user) {
-            ("", Some((user, password))) => (user, SecretSource::Text(password)),
-            (name, _) => (name.to_owned(), own),
-        };
+        let password = SecretSource::new(&basic.password, &basic.password_file);
         let text = SecretSource::new(&auth.credentials, &auth.credentials_file);
-        let credentials = Credentials::new(&auth.scheme, text, &user, password);
+        let credentials = Credentials::new(&auth.scheme, text, &basic.username, password);
         let endpoint = Endpoint::new(EndpointSettings {
-            url,
+            url: settings.url.clone(),
             headers: headers(settings, org)?,
             credentials,
             tls: settings.tls_config.clone(),

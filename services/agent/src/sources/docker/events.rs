@@ -12,8 +12,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::future::join3;
 use http_body_util::BodyExt;
-use hyper::body::Incoming;
 use larch_client::percent_encode;
+use larch_http::Body;
 use parking_lot::Mutex;
 use serde::Deserialize;
 use serde_json::json;
@@ -114,7 +114,7 @@ impl Events {
     }
 
     /// Each line is an event.
-    async fn read(self: &Arc<Self>, mut body: Incoming) {
+    async fn read(self: &Arc<Self>, mut body: Body) {
         let mut starts = BTreeMap::new();
         let mut text = Vec::new();
         while let Some(Ok(frame)) = body.frame().await {
@@ -193,7 +193,7 @@ impl Events {
         started: &mut watch::Receiver<bool>,
         may_be_removed: &AtomicBool,
         deadline: Instant,
-    ) -> Option<(Bytes, Incoming)> {
+    ) -> Option<(Bytes, Body)> {
         let polls_end = Instant::now() + POLL_TIME;
         loop {
             let mut has_started = has_started_by(Instant::now() + POLL_PAUSE, started).await?;

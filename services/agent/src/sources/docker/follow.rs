@@ -4,8 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use http_body::Frame;
 use http_body_util::BodyExt;
-use hyper::body::{Frame, Incoming};
+use larch_http::Body;
 use larch_pipeline::Stream;
 use larch_telemetry::Spec;
 use larch_types::Timestamp;
@@ -69,7 +70,7 @@ pub(super) struct Follower {
 pub(super) struct OpenLog {
     /// The bytes that were taken from the body.
     pub(super) first: Bytes,
-    pub(super) body: Incoming,
+    pub(super) body: Body,
     pub(super) has_terminal: bool,
 }
 

@@ -20,7 +20,7 @@ use crate::intake::Job;
 pub(super) fn start(configs: &[DockerSettings], job: &Job) -> Result<(), String> {
     let claims = Claims::default();
     for (index, settings) in configs.iter().enumerate() {
-        let api = Api::new(&settings.host, &settings.tls_config, settings.basic_auth.clone(), job);
+        let api = Api::new(&settings.host, &settings.tls_config, settings.basic_auth.clone());
         let api = api.map_err(|error| format!("docker_sd_configs.{index}: {error}"))?;
         Lister::spawn(settings, api, &claims, job);
     }

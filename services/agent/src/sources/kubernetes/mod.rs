@@ -1,5 +1,6 @@
 //! Finds the log files of the pods on this node, and their labels. Also reads the events of the cluster.
 
+mod client;
 mod event;
 mod event_line;
 mod events;

@@ -6,6 +6,7 @@ use larch_types::{InvalidSetting, Secret, ensure, with_causes};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use super::client;
 use crate::connection::TlsSettings;
 use crate::intake::LabelMap;
 use crate::sources::lines::check_labels;
@@ -127,7 +128,8 @@ impl KubernetesSettings {
         } else {
             None
         };
-        let mut config = match file {
+        let proxy_url = client::proxy_url(file.clone().or_else(|| Kubeconfig::read().ok()));
+        let config = match file {
             Some(file) => {
                 let config = Config::from_custom_kubeconfig(file, &KubeConfigOptions::default()).await;
                 config.map_err(|error| with_causes(&error))?
@@ -137,9 +139,7 @@ impl KubernetesSettings {
                  or set files_only: true for pods",
             ))?,
         };
-        // The watch repeats its requests itself, and reports why they fail.
-        config.default_retry = false;
-        Client::try_from(config).map_err(|error| with_causes(&error))
+        client::create(&config, &proxy_url).map_err(|error| with_causes(&*error))
     }
 
     /// The settings in the form of a kubeconfig file.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
-use larch_runtime::{HttpClient, HttpOptions};
+use larch_http::{HttpClient, HttpOptions};
 use larch_types::Timestamp;
 
 use super::*;

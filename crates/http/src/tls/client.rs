@@ -7,8 +7,7 @@ use rustls::crypto::{CryptoProvider, verify_tls12_signature, verify_tls13_signat
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
 
-use super::{CertificateNames, Pem, TlsError, pair_error, provider, versions};
-use crate::settings::TlsVersion;
+use super::{Pem, TlsError, TlsVersion, crypto_provider};
 
 /// TLS settings of a client. Missing paths are empty.
 #[derive(Debug, Clone, Copy, Default)]
@@ -16,7 +15,7 @@ pub struct ClientTls<'a> {
     /// The client's own certificate.
     pub cert_path: &'a str,
     pub key_path: &'a str,
-    /// CA certificates that replace those of the system.
+    /// CA certificates that replace those of the system and of `SSL_CERT_FILE`.
     pub ca_path: &'a str,
     /// Accepts any certificate.
     pub insecure_skip_verify: bool,
@@ -29,11 +28,11 @@ impl ClientTls<'_> {
         self.read().map(|(config, _)| config)
     }
 
-    /// Also returns the names of the client's own certificate.
-    pub(super) fn read(&self) -> Result<(ClientConfig, CertificateNames), TlsError> {
-        let provider = provider();
+    /// Also returns the client's own certificate with its issuers.
+    pub fn read(&self) -> Result<(ClientConfig, Vec<CertificateDer<'static>>), TlsError> {
+        let provider = crypto_provider();
         let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
-            .with_protocol_versions(versions(self.min_version))
+            .with_protocol_versions(self.min_version.and_later())
             .map_err(TlsError::Versions)?;
         let builder = if self.insecure_skip_verify {
             builder.dangerous().with_custom_certificate_verifier(Arc::new(AnyCertificate(provider)))
@@ -41,14 +40,13 @@ impl ClientTls<'_> {
             builder.with_root_certificates(self.authorities()?)
         };
         if self.cert_path.is_empty() {
-            return Ok((builder.with_no_client_auth(), CertificateNames::default()));
+            return Ok((builder.with_no_client_auth(), Vec::new()));
         }
         let chain = Pem::read(self.cert_path)?;
         let key = Pem::read(self.key_path)?;
         let certificates = chain.certificates()?;
-        let names = CertificateNames::of_chain(&certificates);
-        let config = builder.with_client_auth_cert(certificates, key.key()?);
-        Ok((config.map_err(|error| pair_error(&chain, &key, error))?, names))
+        let config = builder.with_client_auth_cert(certificates.clone(), key.key()?);
+        Ok((config.map_err(|error| chain.mismatch(&key, error))?, certificates))
     }
 
     fn authorities(&self) -> Result<RootCertStore, TlsError> {
