@@ -31,15 +31,12 @@ mod api;
 mod blocking;
 mod body;
 mod client;
-mod connection;
 mod endpoint;
 mod error;
 mod options;
 mod retry;
 mod tail;
 mod target;
-mod tls;
-mod transport;
 
 pub use api::{
     CancelForce, CreatedDelete, CreatedKey, Direction, Json, Parameter, PushFormat, Query, QueryResponse,
@@ -52,8 +49,8 @@ pub use endpoint::Endpoint;
 pub use error::{ClientError, SetupError};
 pub use larch_routes::LabelSet;
 pub use larch_routes::queries::{Point, QueryResult, Sample, Series, Stream};
-pub use options::{ClientOptions, Credentials};
+pub use larch_http::Proxies;
+pub use options::{ClientCertificate, ClientOptions, Credentials, TlsOptions};
 pub use retry::Retries;
 pub use tail::{Tail, TailEvent};
 pub use target::{percent_encode, with_query};
-pub use tls::{ClientCertificate, TlsOptions};

@@ -40,6 +40,7 @@ use axum::response::Response;
 use http::StatusCode;
 use http::request::Parts;
 use larch_api::Denial;
+use larch_http::Network;
 use larch_role::Host;
 use larch_routes::login::LOG_IN;
 use larch_routes::operations::METRICS;
@@ -49,7 +50,7 @@ use larch_telemetry::Registry;
 use larch_types::{ErrorKind, TenantId};
 use tracing::{info, warn};
 
-use self::address::{Network, client_address};
+use self::address::client_address;
 use self::capture::Capture;
 use self::journal::{Journal, Rank};
 use self::observe::{PendingRecord, PendingSummary, answer_denial};
