@@ -75,13 +75,16 @@ def main():
     print("ClickHouse {}: {} rows in {} MiB. Medians of {} runs.\n".format(*ask(database, size)[0].split("\t"), options.runs))
     print("| query | ms | first ms | CPU ms | rows |\n|---|---|---|---|---|")
     for name, statement in questions(options.needles).items():
-        millis, cpu_millis = [], []
+        millis = []
+        cpu_millis = []
         for _ in range(options.runs):
-            start, cpu_start = time.perf_counter(), time.process_time()
+            start = time.perf_counter()
+            cpu_start = time.process_time()
             rows = ask(database, statement)
             millis.append((time.perf_counter() - start) * 1000)
             cpu_millis.append((time.process_time() - cpu_start) * 1000)
-        median, cpu_median = statistics.median(millis), statistics.median(cpu_millis)
+        median = statistics.median(millis)
+        cpu_median = statistics.median(cpu_millis)
         print(f"| {name} | {median:.1f} | {millis[0]:.1f} | {cpu_median:.1f} | {len(rows)} |", flush=True)
 
 
@@ -89,7 +92,9 @@ def questions(needles_path):
     """Returns the statements by their names in `larch-bench`. Each needle is the last text of a LogQL query."""
     with open(needles_path) as file:
         trace, uuid, _, address, email = re.findall(r'"([^"]*)"$', file.read(), re.MULTILINE)
-    cluster, shop, ingress = "cluster = 'prod'", "namespace = 'shop'", "namespace = 'ingress'"
+    cluster = "cluster = 'prod'"
+    shop = "namespace = 'shop'"
+    ingress = "namespace = 'ingress'"
 
     def rows(condition):
         return f"SELECT * FROM logs WHERE {condition} ORDER BY timestamp DESC"

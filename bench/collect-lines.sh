@@ -116,7 +116,8 @@ for n in range(int(sys.argv[2])):
         if n: shop.client.close()
         shop = pymongo.MongoClient("127.0.0.1", int(sys.argv[1]), appname=random.choice(["cart", "checkout", "reports"])).shop
         shop.orders.create_index([("user", 1), ("created", -1)])
-    user, now = int(20000 ** random.random()), datetime.datetime.now()
+    user = int(20000 ** random.random())
+    now = datetime.datetime.now()
     items = [{"sku": f"sku-{random.randrange(5000)}", "price": random.randrange(99, 20000) / 100} for _ in range(random.randint(1, 4))]
     random.choice([
         lambda: shop.orders.insert_one({"user": user, "created": now, "status": "open", "items": items}),

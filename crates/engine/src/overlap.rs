@@ -100,7 +100,10 @@ fn find_contested(coverage: &[Coverage]) -> ContestedTimes {
                     farthest = Some(*one);
                 }
             }
-            Some(known) if one.last > known.last => (farthest, other) = (Some(*one), Some(known)),
+            Some(known) if one.last > known.last => {
+                farthest = Some(*one);
+                other = Some(known);
+            }
             Some(_) if other.is_none_or(|other| one.last > other.last) => other = Some(*one),
             Some(_) => {}
             None => farthest = Some(*one),

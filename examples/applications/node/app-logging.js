@@ -26,7 +26,8 @@ let provider;
 
 /** Starts the outputs. LOG_SERVICE replaces the name. */
 export function configure(name) {
-  const [service, environment] = [env.LOG_SERVICE ?? name, env.LOG_ENVIRONMENT ?? "development"];
+  const service = env.LOG_SERVICE ?? name;
+  const environment = env.LOG_ENVIRONMENT ?? "development";
   output.defaultMeta = { service, environment };
   // A logging failure must not end the process.
   output.on("error", (error) => console.error(`Logging failed: ${error.message}`));
@@ -133,7 +134,8 @@ function redact(value, depth = 0) {
   return Object.fromEntries(Object.entries(fields).map(safe));
 }
 
-const [requestLog, auditLog] = [getLogger("requests"), getLogger("audit")];
+const requestLog = getLogger("requests");
+const auditLog = getLogger("audit");
 const millisecondsSince = (start) => Math.round((performance.now() - start) * 10) / 10;
 
 /** Adds fields, such as `user_id`, to all further records of the request. */
@@ -158,7 +160,8 @@ export function logRequest(request, response, next) {
       return `${method} ${request.route ? request.baseUrl + request.route.path : path}`;
     },
   };
-  const [start, writeHead] = [performance.now(), response.writeHead];
+  const start = performance.now();
+  const writeHead = response.writeHead;
   response.writeHead = (...parts) => {
     response.set({ "X-Request-ID": shared.request_id, "X-Process-Time-Ms": millisecondsSince(start) });
     return writeHead.apply(response, parts);

@@ -25,8 +25,10 @@ app.middleware("http")(log_request)
 
 PASSWORD = os.environ.get("DEMO_PASSWORD", "ripe-apples")
 DATABASE = os.environ.get("DATABASE", ":memory:")
-MAX_ATTEMPTS, WINDOW_SECONDS = 5, 300
-attempts, window = Counter(), 0
+MAX_ATTEMPTS = 5
+WINDOW_SECONDS = 300
+attempts = Counter()
+window = 0
 
 
 class Credentials(BaseModel):
@@ -60,7 +62,8 @@ def throttle(account: str, address: str | None):
 
 @app.post("/sign-in")
 def sign_in(credentials: Credentials, request: Request):
-    account, address = credentials.account, client_address(request)
+    account = credentials.account
+    address = client_address(request)
     throttle(account, address)
     with audited("sign-in", sensitive=True):
         if not secrets.compare_digest(credentials.password.encode(), PASSWORD.encode()):

@@ -39,7 +39,8 @@ export function Chart({ description, onSelect, ...drawing }: ChartProps) {
     return index < 0 ? buckets.length - 1 : index;
   }
   function spanOf(a: number, b: number): Range | undefined {
-    const [first, last] = [buckets[indexAt(Math.min(a, b))], buckets[indexAt(Math.max(a, b))]];
+    const first = buckets[indexAt(Math.min(a, b))];
+    const last = buckets[indexAt(Math.max(a, b))];
     return first && last && { start: Math.max(first.start, range.start), end: last.end };
   }
   function place(event: PointerEvent): number {

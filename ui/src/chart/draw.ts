@@ -97,7 +97,8 @@ export function draw(parent: HTMLElement, drawing: Drawing, onLayout: (area: Are
 }
 
 function valueRange({ kind, buckets, series, threshold = 0 }: Drawing): [number, number] {
-  let [least, most] = [Math.min(threshold, 0), Math.max(threshold, 0)];
+  let least = Math.min(threshold, 0);
+  let most = Math.max(threshold, 0);
   for (const index of buckets.keys()) {
     const values = series.map((one) => one.values[index] ?? 0);
     const stack = (sign: number) => values.reduce((sum, value) => sum + (value * sign > 0 ? value : 0), 0);

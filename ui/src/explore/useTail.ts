@@ -45,7 +45,8 @@ export function useTail(search: Search | undefined, isPaused: boolean): Tail {
       if (waiting === 0) return;
       if (paused.current) return setTail((old) => (old.waiting === waiting ? old : { ...old, waiting }));
       const rows = arrived;
-      [arrived, waiting] = [[], 0];
+      arrived = [];
+      waiting = 0;
       setTail((old) => ({ ...old, rows: bounded(rows.concat(old.rows)), waiting: 0 }));
     }, REFRESH_INTERVAL);
     return () => {

@@ -200,7 +200,8 @@ function parse(query: string): LogQuery {
 
 function readMatcher(query: string, node: SyntaxNode): Matcher {
   const text = (part?: SyntaxNode | null) => (part ? query.slice(part.from, part.to) : "");
-  const [name, operator] = [text(node.firstChild), text(node.firstChild?.nextSibling)];
+  const name = text(node.firstChild);
+  const operator = text(node.firstChild?.nextSibling);
   return { from: node.from, to: node.to, name, operator, value: unquote(text(node.getChild("String"))) };
 }
 

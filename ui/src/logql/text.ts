@@ -60,7 +60,8 @@ export function toQuery(text: string): string {
  */
 function searchWords(text: string): string {
   if (/^(?=.*\d)[\w-]{12,}$/.test(text) && !text.startsWith("-")) return searchId(text);
-  let [lineFilters, fieldFilters] = ["", ""];
+  let lineFilters = "";
+  let fieldFilters = "";
   for (const [term, minus, name = "", value = "", phrase, words = ""] of text.matchAll(SEARCH_TERM)) {
     if (name && !isKeyword(name))
       fieldFilters += ` | ${name}${minus ? "!=" : "="}${quote(value.replace(/^"|"$/g, ""))}`;

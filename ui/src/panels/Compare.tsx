@@ -85,7 +85,8 @@ function rank({ rows, baselineRows, fields }: FieldCounts): Difference[] {
   const differences: Difference[] = [];
   for (const { name, sources, values } of fields) {
     for (const counted of values) {
-      const [share, before] = [counted.rows / rows, (counted.baselineRows ?? 0) / baselineRows];
+      const share = counted.rows / rows;
+      const before = (counted.baselineRows ?? 0) / baselineRows;
       if (counted.rows < MIN_ROWS || share - before < MIN_RISE) continue;
       differences.push({ filter: { name, value: counted.value, sources, excludes: false }, share, before });
     }

@@ -48,9 +48,11 @@ async function saveRows(
   format: keyof typeof FORMATS,
   report: (text: string) => void,
 ) {
-  const [names, isForward] = [columns.value, view.value.order === "oldest"];
+  const names = columns.value;
+  const isForward = view.value.order === "oldest";
   const parts = [new Blob(format === "csv" ? [csvLine(["timestamp", "level", ...names, "line"])] : [])];
-  let [count, bytes] = [0, 0];
+  let count = 0;
+  let bytes = 0;
   let cursor: string | undefined;
   do {
     const page = await readPage(caller, search, isForward, Math.min(LARGEST_PAGE, MAX_ROWS - count), cursor);
@@ -58,7 +60,9 @@ async function saveRows(
     if (page.warnings[0]) throw new Error(`${page.warnings[0]}.`);
     const part = new Blob(page.rows.map((row) => FORMATS[format](row, names)));
     parts.push(part);
-    [count, bytes, cursor] = [count + page.rows.length, bytes + part.size, page.next];
+    count += page.rows.length;
+    bytes += part.size;
+    cursor = page.next;
     report(`Exporting… ${plural(count, "line")}`);
   } while (cursor && count < MAX_ROWS && bytes < MAX_BYTES);
 

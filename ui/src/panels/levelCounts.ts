@@ -41,7 +41,8 @@ async function countBy(labels: string[], caller: Caller, query: string, range: R
   const count = (length: number) => countQuery(countable(query), length, labels, offset);
 
   const requests: Promise<Metrics>[] = [];
-  const [first, last] = [whole[0], whole.at(-1)];
+  const first = whole[0];
+  const last = whole.at(-1);
   if (first && last)
     requests.push(readMetrics(caller, count(step), { start: first.end, end: last.end }, step));
   for (const { start, end } of all) {

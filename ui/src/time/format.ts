@@ -20,7 +20,8 @@ export function formatNanos(nanos: string, isUtc: boolean): string {
 
 /** `2026-11-30 09:30:00 to 09:45:00` */
 export function formatSpan(start: number, end: number, isUtc: boolean): string {
-  const [first, last] = [formatSecond(start, isUtc), formatSecond(end, isUtc)];
+  const first = formatSecond(start, isUtc);
+  const last = formatSecond(end, isUtc);
   return `${first} to ${first.slice(0, 10) === last.slice(0, 10) ? last.slice(11) : last}${isUtc ? " UTC" : ""}`;
 }
 
@@ -56,7 +57,8 @@ export function formatShare(share: number): string {
 }
 
 function scaled(value: number, base: number, units: string[]): string {
-  let [rest, unit] = [value, 0];
+  let rest = value;
+  let unit = 0;
   while (Math.abs(rest) >= 999.5 && unit < units.length - 1) {
     rest /= base;
     unit += 1;

@@ -139,7 +139,10 @@ impl<'c> Combinations<'c> {
         }
         match &mut self.codes {
             Some(codes) => self.count = combine_codes(codes, self.count, classes, count),
-            None => (self.codes, self.count) = (Some(classes.to_vec()), count),
+            None => {
+                self.codes = Some(classes.to_vec());
+                self.count = count;
+            }
         }
     }
 

@@ -150,7 +150,10 @@ impl TableQuery {
     ) -> Option<ColumnSet> {
         let mut more = fetched;
         match missing {
-            Section::Lines => (more.lines, more.wide) = (true, fetched.lines),
+            Section::Lines => {
+                more.lines = true;
+                more.wide = fetched.lines;
+            }
             Section::Levels => more.levels = true,
             _ => {
                 let is_needed =

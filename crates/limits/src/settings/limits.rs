@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use larch_types::{ByteSize, Secret, Span};
 use serde::{Deserialize, Serialize};
+use smart_default::SmartDefault;
 
 use super::{
     AlertmanagerSettings, BlockedQuery, BlockedUntil, DeletionMode, GenericFields, IngestRule, LabelRules,
@@ -12,28 +13,37 @@ use super::{
 };
 
 /// The limits of a tenant. `0` means no limit unless a field says otherwise.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, SmartDefault, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct LimitsSettings {
     /// Whether the ingestion rate applies to all distributors together or to each one.
     pub ingestion_rate_strategy: RateStrategy,
     /// Ingestion rate in MB per second, including structured metadata; 0 refuses everything.
+    #[default(4.0)]
     pub ingestion_rate_mb: f64,
     /// Burst in MB per distributor. No push in Loki's format may be larger.
+    #[default(6.0)]
     pub ingestion_burst_size_mb: f64,
     /// Maximum length of a label name, in bytes.
+    #[default(1024)]
     pub max_label_name_length: u32,
     /// Maximum length of a label value, in bytes.
+    #[default(2048)]
     pub max_label_value_length: u32,
     /// Maximum number of labels per stream, without `service_name`.
+    #[default(15)]
     pub max_label_names_per_series: u32,
     /// Refuses lines older than `reject_old_samples_max_age`.
+    #[default(true)]
     pub reject_old_samples: bool,
     /// Maximum age of a line when it is pushed.
+    #[default(Span::from_days(7))]
     pub reject_old_samples_max_age: Span,
     /// Maximum time that a line may be in the future.
+    #[default(Span::from_mins(10))]
     pub creation_grace_period: Span,
     /// Maximum length of a line.
+    #[default(ByteSize::kib(256))]
     pub max_line_size: ByteSize,
     /// Truncates longer lines instead of refusing them.
     pub max_line_size_truncate: bool,
@@ -44,20 +54,27 @@ pub struct LimitsSettings {
     /// Keeps equal records of different requests from Elasticsearch's and Seq's clients and as lines. Retries then double them.
     pub keep_equal_records: bool,
     /// Accepts structured metadata.
+    #[default(true)]
     pub allow_structured_metadata: bool,
     /// Maximum size of a line's structured metadata.
+    #[default(ByteSize::kib(64))]
     pub max_structured_metadata_size: ByteSize,
     /// Maximum number of structured metadata entries per line.
+    #[default(128)]
     pub max_structured_metadata_entries_count: u32,
     /// Maps attributes of OTLP logs to labels or structured metadata.
     pub otlp_config: OtlpLimits,
     /// The first of these labels that a stream has becomes its `service_name`. An empty list disables this.
+    #[default(names(&SERVICE_NAME_LABELS))]
     pub discover_service_name: Vec<String>,
     /// Adds `detected_level` to the structured metadata of every line.
+    #[default(true)]
     pub discover_log_levels: bool,
     /// Names of labels, metadata and fields that may hold the level.
+    #[default(names(&LEVEL_FIELDS))]
     pub log_level_fields: Vec<String>,
     /// Depth of JSON lines to search for the level; 0 or less means no limit.
+    #[default(2)]
     pub log_level_from_json_max_depth: i32,
     /// Adds fields of the line to its structured metadata.
     pub discover_generic_fields: GenericFields,
@@ -80,6 +97,7 @@ pub struct LimitsSettings {
     /// Refuses pushes to a policy until this time; `*` means streams without a policy.
     pub block_ingestion_policy_until: BTreeMap<String, BlockedUntil>,
     /// HTTP status of blocked pushes; 200 drops them silently.
+    #[default(260)]
     pub block_ingestion_status_code: u16,
     /// Selectors of the streams of each policy.
     pub policy_stream_mapping: BTreeMap<String, Vec<PriorityStream>>,
@@ -92,16 +110,21 @@ pub struct LimitsSettings {
     /// Maximum number of streams per ingester.
     pub max_streams_per_user: u32,
     /// Maximum number of streams on all ingesters.
+    #[default(5000)]
     pub max_global_streams_per_user: u32,
     /// Ingestion rate per stream, in bytes per second.
+    #[default(ByteSize::mib(3))]
     pub per_stream_rate_limit: ByteSize,
     /// Burst per stream.
+    #[default(ByteSize::mib(15))]
     pub per_stream_rate_limit_burst: ByteSize,
     /// Rate of imported history in MB per second, besides `ingestion_rate_mb`; 0 turns imports off.
     pub import_rate_mb: f64,
     /// Maximum number of imported streams per ingester in 30 minutes. They do not count for the other limits on streams.
+    #[default(100_000)]
     pub import_max_streams: u32,
     /// Maximum time range of a query.
+    #[default(Span::from_hours(721))]
     pub max_query_length: Span,
     /// Maximum age of lines that queries can read.
     pub max_query_lookback: Span,
@@ -109,46 +132,62 @@ pub struct LimitsSettings {
     pub max_query_range: Span,
     /// Maximum number of parts of a query that run in parallel, unless `tsdb_max_query_parallelism` applies; 0
     /// forbids queries.
+    #[default(32)]
     pub max_query_parallelism: u32,
     /// Maximum number of parts of a query that run in parallel; 0 forbids queries.
+    #[default(128)]
     pub tsdb_max_query_parallelism: u32,
     /// Target size of one part of a query; must be above 0.
+    #[default(ByteSize::mib(600))]
     pub tsdb_max_bytes_per_shard: ByteSize,
     /// Interval by which queries are split; 0 disables it.
+    #[default(Span::from_hours(1))]
     pub split_queries_by_interval: Span,
     /// Interval by which label and series queries are split; 0 disables it.
+    #[default(Span::from_hours(24))]
     pub split_metadata_queries_by_interval: Span,
     /// Interval by which these queries are split inside `recent_metadata_query_window`.
+    #[default(Span::from_hours(1))]
     pub split_recent_metadata_queries_by_interval: Span,
     /// Recent time in which label and series queries have their own split interval; 0 disables it.
     pub recent_metadata_query_window: Span,
     /// Interval by which instant metric queries are split.
+    #[default(Span::from_hours(1))]
     pub split_instant_metric_queries_by_interval: Span,
     /// Queries that end within this time are not split by stream.
     pub min_sharding_lookback: Span,
     /// Maximum number of bytes that a query may read.
     pub max_query_bytes_read: ByteSize,
     /// Maximum number of bytes that one part of a query may read.
+    #[default(ByteSize::gib(150))]
     pub max_querier_bytes_read: ByteSize,
     /// Maximum number of series in a result.
+    #[default(500)]
     pub max_query_series: u32,
     /// Maximum number of lines in a result.
+    #[default(5000)]
     pub max_entries_limit_per_query: u32,
     /// Maximum number of matchers in a selector.
+    #[default(1000)]
     pub max_streams_matchers_per_query: u32,
     /// Maximum number of chunks that a query may read.
+    #[default(2_000_000)]
     pub max_chunks_per_query: u32,
     /// Maximum number of concurrent live tails.
+    #[default(10)]
     pub max_concurrent_tail_requests: u32,
     /// Timeout of a query; must be above 0.
+    #[default(Span::from_mins(1))]
     pub query_timeout: Span,
     /// Maximum number of queriers for the tenant; 0 means all.
     pub max_queriers_per_tenant: u32,
     /// Fraction of queriers for the tenant, from 0 to 1; 0 means all.
     pub max_query_capacity: f64,
     /// Results newer than this are not cached.
+    #[default(Span::from_mins(10))]
     pub max_cache_freshness_per_query: Span,
     /// Statistics and volumes newer than this are not cached.
+    #[default(Span::from_mins(10))]
     pub max_stats_cache_freshness: Span,
     /// Labels that every selector must match.
     pub required_labels: Vec<String>,
@@ -157,8 +196,10 @@ pub struct LimitsSettings {
     /// Rules that refuse queries.
     pub blocked_queries: Vec<BlockedQuery>,
     /// Enables the volume endpoints.
+    #[default(true)]
     pub volume_enabled: bool,
     /// Maximum number of series in a volume response.
+    #[default(1000)]
     pub volume_max_series: u32,
     /// Retention; 0 keeps lines forever.
     pub retention_period: Span,
@@ -167,8 +208,10 @@ pub struct LimitsSettings {
     /// Effect of delete requests.
     pub deletion_mode: DeletionMode,
     /// Maximum number of rules per group.
+    #[default(1_000)]
     pub ruler_max_rules_per_rule_group: u32,
     /// Maximum number of rule groups.
+    #[default(1_000)]
     pub ruler_max_rule_groups_per_tenant: u32,
     /// Alertmanagers of this tenant. Without a URL, the ruler's are used.
     pub ruler_alertmanager_config: AlertmanagerSettings,
@@ -183,6 +226,7 @@ pub struct LimitsSettings {
     /// Maximum size of a result of remote rule evaluation.
     pub ruler_remote_evaluation_max_response_size: ByteSize,
     /// Fields of JSON and logfmt lines whose text is mined for patterns; the first that a line has counts.
+    #[default(names(&PATTERN_FIELDS))]
     pub pattern_ingester_tokenizable_json_fields_default: Vec<String>,
     /// Additional fields whose text is mined for patterns.
     pub pattern_ingester_tokenizable_json_fields_append: Vec<String>,
@@ -273,107 +317,7 @@ impl LimitsSettings {
             burst: or(own.map(|own| own.per_stream_rate_limit_burst), self.per_stream_rate_limit_burst),
         }
     }
-}
 
-impl Default for LimitsSettings {
-    fn default() -> Self {
-        Self {
-            ingestion_rate_strategy: RateStrategy::default(),
-            ingestion_rate_mb: 4.0,
-            ingestion_burst_size_mb: 6.0,
-            max_label_name_length: 1024,
-            max_label_value_length: 2048,
-            max_label_names_per_series: 15,
-            reject_old_samples: true,
-            reject_old_samples_max_age: Span::from_days(7),
-            creation_grace_period: Span::from_mins(10),
-            max_line_size: ByteSize::kib(256),
-            max_line_size_truncate: false,
-            max_line_size_truncate_identifier: String::new(),
-            increment_duplicate_timestamp: false,
-            keep_equal_records: false,
-            allow_structured_metadata: true,
-            max_structured_metadata_size: ByteSize::kib(64),
-            max_structured_metadata_entries_count: 128,
-            otlp_config: OtlpLimits::default(),
-            discover_service_name: names(&SERVICE_NAME_LABELS),
-            discover_log_levels: true,
-            log_level_fields: names(&LEVEL_FIELDS),
-            log_level_from_json_max_depth: 2,
-            discover_generic_fields: GenericFields::default(),
-            label_rules: LabelRules::default(),
-            ingest_rules: Vec::new(),
-            ingest_rules_key: Secret::default(),
-            usage_labels: Vec::new(),
-            shard_streams: ShardStreamsSettings::default(),
-            enforced_labels: Vec::new(),
-            policy_enforced_labels: BTreeMap::new(),
-            block_ingestion_until: BlockedUntil::default(),
-            block_ingestion_policy_until: BTreeMap::new(),
-            block_ingestion_status_code: 260,
-            policy_stream_mapping: BTreeMap::new(),
-            policy_override_limits: BTreeMap::new(),
-            simulated_push_latency: Span::ZERO,
-            ingestion_tenant_shard_size: 0,
-            max_streams_per_user: 0,
-            max_global_streams_per_user: 5000,
-            per_stream_rate_limit: ByteSize::mib(3),
-            per_stream_rate_limit_burst: ByteSize::mib(15),
-            import_rate_mb: 0.0,
-            import_max_streams: 100_000,
-            max_query_length: Span::from_hours(721),
-            max_query_lookback: Span::ZERO,
-            max_query_range: Span::ZERO,
-            max_query_parallelism: 32,
-            tsdb_max_query_parallelism: 128,
-            tsdb_max_bytes_per_shard: ByteSize::mib(600),
-            split_queries_by_interval: Span::from_hours(1),
-            split_metadata_queries_by_interval: Span::from_hours(24),
-            split_recent_metadata_queries_by_interval: Span::from_hours(1),
-            recent_metadata_query_window: Span::ZERO,
-            split_instant_metric_queries_by_interval: Span::from_hours(1),
-            min_sharding_lookback: Span::ZERO,
-            max_query_bytes_read: ByteSize::default(),
-            max_querier_bytes_read: ByteSize::gib(150),
-            max_query_series: 500,
-            max_entries_limit_per_query: 5000,
-            max_streams_matchers_per_query: 1000,
-            max_chunks_per_query: 2_000_000,
-            max_concurrent_tail_requests: 10,
-            query_timeout: Span::from_mins(1),
-            max_queriers_per_tenant: 0,
-            max_query_capacity: 0.0,
-            max_cache_freshness_per_query: Span::from_mins(10),
-            max_stats_cache_freshness: Span::from_mins(10),
-            required_labels: Vec::new(),
-            minimum_labels_number: 0,
-            blocked_queries: Vec::new(),
-            volume_enabled: true,
-            volume_max_series: 1000,
-            retention_period: Span::ZERO,
-            retention_stream: Vec::new(),
-            deletion_mode: DeletionMode::default(),
-            ruler_max_rules_per_rule_group: 1_000,
-            ruler_max_rule_groups_per_tenant: 1_000,
-            ruler_alertmanager_config: AlertmanagerSettings::default(),
-            ruler_tenant_shard_size: 0,
-            ruler_remote_write_disabled: false,
-            ruler_remote_write_config: BTreeMap::new(),
-            ruler_remote_evaluation_timeout: Span::ZERO,
-            ruler_remote_evaluation_max_response_size: ByteSize::default(),
-            pattern_ingester_tokenizable_json_fields_default: names(&PATTERN_FIELDS),
-            pattern_ingester_tokenizable_json_fields_append: Vec::new(),
-            pattern_ingester_tokenizable_json_fields_delete: Vec::new(),
-            metric_aggregation_enabled: false,
-            pattern_persistence_enabled: false,
-            s3_sse_type: SseType::default(),
-            s3_sse_kms_key_id: String::new(),
-            s3_sse_kms_encryption_context: Secret::default(),
-        }
-    }
-}
-
-impl LimitsSettings {
     /// Whether a rule redacts or pseudonymizes.
     pub fn hides_values(&self) -> bool {
         self.ingest_rules.iter().any(|rule| rule.action.hides_values())

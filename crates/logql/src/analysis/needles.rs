@@ -149,7 +149,10 @@ impl<'a> EarlierStages<'a> {
                 self.has_captures = true;
                 self.label_rewriter = self.label_rewriter.or(self.line_rewriter);
             }
-            Stage::Unpack => (self.line_rewriter, self.label_rewriter) = (Some("unpack"), Some("unpack")),
+            Stage::Unpack => {
+                self.line_rewriter = Some("unpack");
+                self.label_rewriter = Some("unpack");
+            }
             Stage::LineFormat(_) => self.line_rewriter = Some("line_format"),
             Stage::Decolorize => self.line_rewriter = Some("decolorize"),
             Stage::LabelFormat(formats) => {

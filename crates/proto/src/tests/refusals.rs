@@ -67,7 +67,11 @@ fn read() {
         "selection.policy.any_of[2].matchers[0].name: empty",
     );
     check(
-        |m| (m.selection.as_mut().unwrap().start_ns, m.selection.as_mut().unwrap().end_ns) = (1, 0),
+        |m| {
+            let selection = m.selection.as_mut().unwrap();
+            selection.start_ns = 1;
+            selection.end_ns = 0;
+        },
         "selection.end_ns: before start_ns",
     );
     for (index, count) in [(0, 0), (0, 3), (4, 4)] {
@@ -162,7 +166,13 @@ fn segments() {
         check::<_, SegmentEntry>(entry, spoil, want);
     };
     check_entry(|m| m.id.clear(), "id: 0 bytes, expected 16");
-    check_entry(|m| (m.first_ns, m.last_ns) = (1, 0), "last_ns: before first_ns");
+    check_entry(
+        |m| {
+            m.first_ns = 1;
+            m.last_ns = 0;
+        },
+        "last_ns: before first_ns",
+    );
     check_entry(|m| m.footer_offset = u64::MAX, "footer_offset: footer exceeds the segment");
     check_entry(|m| m.partition = None, &format!("partition: {MISSING}"));
     check_entry(

@@ -17,7 +17,8 @@ def milliseconds_since(start: float) -> float:
 @contextmanager
 def audited(operation: str, *, sensitive: bool = False):
     """Records the outcome of an operation. A failure is an error, and is raised again."""
-    start, log = time.perf_counter(), audit_log.bind(operation=operation, sensitive=sensitive)
+    start = time.perf_counter()
+    log = audit_log.bind(operation=operation, sensitive=sensitive)
     try:
         yield
     except Exception:

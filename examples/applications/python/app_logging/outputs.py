@@ -50,7 +50,8 @@ def configure(service: str):
         handler.setFormatter(ProcessorFormatter(foreign_pre_chain=processors, processors=last))
         return handler
 
-    as_json, handlers = structlog.processors.JSONRenderer(), [logging.NullHandler()]
+    as_json = structlog.processors.JSONRenderer()
+    handlers = [logging.NullHandler()]
     if setting("LOG_CONSOLE") != "false":
         handlers.append(formatted(logging.StreamHandler(sys.stdout), as_json if is_production else as_text))
     if path := setting("LOG_FILE"):

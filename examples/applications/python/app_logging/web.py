@@ -28,7 +28,9 @@ def client_address(request: Request) -> str | None:
 async def log_request(request: Request, call_next):
     given = request.headers.get("x-request-id") or request.headers.get("x-correlation-id") or ""
     request_id = given if VALID_ID.fullmatch(given) else str(uuid.uuid4())
-    method, path, start = request.method, request.url.path, time.perf_counter()
+    method = request.method
+    path = request.url.path
+    start = time.perf_counter()
     # After routing, `/crates/7` becomes `/crates/{number}`.
     current.set(
         {

@@ -62,7 +62,10 @@ impl Input {
         for (name, value) in pairs {
             let invalid = |problem: String| PushError::Parameter(format!("{name}: {problem}"));
             match name.as_str() {
-                "_time_field" => (options.time_fields, options.is_time_strict) = (vec![value], true),
+                "_time_field" => {
+                    options.time_fields = vec![value];
+                    options.is_time_strict = true;
+                }
                 "_time_offset" => options.time_offset = Some(read_offset(&value).map_err(invalid)?),
                 "_message_field" => options.message_field = value,
                 "_label_fields" => options.label_fields = read_label_fields(&value).map_err(invalid)?,

@@ -85,7 +85,8 @@ impl Copier {
             match self.report(self.copy_slice(selector, slice, rows).await)? {
                 None => record_failure(slice)?,
                 Some(0) if done.upto == slice.start.nanos() => {
-                    (done.upto, done.lines) = (slice.end.nanos(), lines)
+                    done.upto = slice.end.nanos();
+                    done.lines = lines;
                 }
                 Some(_) => {}
             }

@@ -258,7 +258,10 @@ fn histogram_of(rows: &[PushedRow], node: NodeId, request: &HistogramRequest) ->
         cell.digest = cell.digest.map(|digest| digest.wrapping_add(identity.0));
         cell.last = row.timestamp;
         match cell.levels.iter_mut().find(|count| count.level == level) {
-            Some(count) => (count.rows, count.bytes) = (count.rows + 1, count.bytes + row.line.len() as u64),
+            Some(count) => {
+                count.rows += 1;
+                count.bytes += row.line.len() as u64;
+            }
             None => cell.levels.push(LevelCount { level, rows: 1, bytes: row.line.len() as u64 }),
         }
     }

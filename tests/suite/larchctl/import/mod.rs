@@ -156,8 +156,12 @@ fn history_arrives_once_despite_faults_and_kills() {
     // Each kill happens while an import is stored and not answered, so the command cannot have ended.
     // A step is longer than the three imports that a killed command may still have under way.
     let step = 4 + count as usize / 20_000;
-    let allow =
-        |imports| larch.change(|state| (state.allowed_imports, state.held_imports) = (imports, Vec::new()));
+    let allow = |imports| {
+        larch.change(|state| {
+            state.allowed_imports = imports;
+            state.held_imports = Vec::new();
+        })
+    };
     let wait = || larch.wait_until(|state| !state.held_imports.is_empty());
     allow(step + 2);
     let mut child = command.spawn().expect("larchctl starts");

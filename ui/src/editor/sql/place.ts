@@ -53,7 +53,8 @@ export function placeOf(statement: string, cursor: number): Place | undefined {
 }
 
 function kindAfter(head: Token[]) {
-  const [before, last] = [head.at(-2), head.at(-1)];
+  const before = head.at(-2);
+  const last = head.at(-1);
   if (!last) return "statement";
   const word = last.text.toUpperCase();
   if (word === "AS" || word === "LIMIT" || word === "::") return undefined;

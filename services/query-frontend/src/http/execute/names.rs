@@ -96,7 +96,10 @@ impl Execution<'_> {
             let middle = start.plus(Span::from_nanos(end.since(start).nanos() / 2));
             match estimate((middle, end)).await? {
                 0 => end = middle,
-                newer => (start, bytes) = (middle, newer),
+                newer => {
+                    start = middle;
+                    bytes = newer;
+                }
             }
         }
         Ok(None)
