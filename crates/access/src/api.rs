@@ -79,7 +79,7 @@ async fn create(keeper: &Gatekeeper, caller: &Principal, body: &[u8]) -> Result<
     let creator = Some(caller.name.clone());
     let created = Some(env.clock.now().to_string());
     let record = KeyRecord { name, grants, expires, daily_scanned_bytes, creator, created, ..drawn };
-    let key = record.compile().map_err(invalid)?;
+    let key = record.compile().map_err(|error| invalid(error.to_string()))?;
     if key.expires.is_some_and(|expiry| expiry <= env.clock.now()) {
         return Err(invalid("its expiry is in the past".to_owned()));
     }
@@ -123,7 +123,8 @@ async fn list(keeper: &Gatekeeper) -> Result<Response, Denial> {
 }
 
 async fn revoke(keeper: &Gatekeeper, id: &str) -> Result<Response, Denial> {
-    let id: CredentialId = id.parse().map_err(|reason: &str| Denial::new(ErrorKind::Invalid, reason))?;
+    let id =
+        id.parse::<CredentialId>().map_err(|error| Denial::new(ErrorKind::Invalid, error.to_string()))?;
     if keeper.authenticator.file.load().keys.contains_key(&id) {
         let text = format!("the key {id} is in the access file; remove it there");
         return Err(Denial::new(ErrorKind::Conflict, text));

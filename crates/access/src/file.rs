@@ -1,16 +1,17 @@
 //! The access file: its format, its checks, and its first version.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
-use larch_config::{IgnoredKeys, Node, Problem, parse_yaml, read_over};
+use larch_config::{IgnoredKeys, Node, Origin, Problem, parse_yaml, read_over};
 use larch_runtime::Random;
 use larch_types::{Secret, Section, TenantId, quoted};
 use serde::{Deserialize, Serialize};
 
-use crate::grant::{EMPTY_SELECTORS, Grant, GrantText, Holder, compile_grants, exact_tenant};
-use crate::key::{CredentialId, KEY_PREFIX, KeyRecord, KnownKey, random_hex};
+use crate::grant::{EMPTY_SELECTORS, Grant, GrantText, Holder, InvalidGrants, compile_grants, exact_tenant};
+use crate::key::{CredentialId, InvalidKeyRecord, KEY_PREFIX, KeyRecord, KnownKey, random_hex};
 use crate::password::Password;
 use crate::principal::Person;
 use crate::secrets::Secrets;
@@ -75,17 +76,60 @@ struct HolderText {
     grants: Vec<GrantText>,
 }
 
+/// The reason why an access file is refused. It never quotes a secret.
+#[derive(Debug, thiserror::Error)]
+pub enum AccessFileError {
+    #[error("read {path}: {error}")]
+    Read { path: String, error: io::Error },
+    /// Invalid YAML, an unknown key, or a value of another type.
+    #[error("{0}")]
+    Syntax(Problem),
+    #[error("{0}: {EMPTY_SELECTORS}")]
+    EmptySelectors(Origin),
+    #[error("{path}: {error}")]
+    Entry { path: String, error: Box<InvalidAccessEntry> },
+}
+
+/// A mistake in an access file that is well-formed.
+#[derive(Debug, thiserror::Error)]
+pub enum InvalidAccessEntry {
+    #[error(
+        "secret and previous_secrets need {MIN_SECRET_BYTES} random characters or more, as from `openssl rand -hex 32`"
+    )]
+    ShortSecret,
+    #[error("secret: variables are not replaced in the access file; write the secret itself")]
+    VariableInSecret,
+    /// `number` counts from 1.
+    #[error("keys: entry {number}: {error}")]
+    Key { number: usize, error: InvalidKeyRecord },
+    #[error("keys: the id {id} appears twice")]
+    RepeatedKey { id: String },
+    #[error("denied: name a key by its id, which is the part between the underscores")]
+    WholeKeyDenied,
+    #[error("users: {}: a user needs a name of its own, without a colon", quoted(name))]
+    UserName { name: String },
+    #[error("users: {}: password_hash is no Argon2 hash; `larchctl access hash` prints one", quoted(name))]
+    PasswordHash { name: String },
+    #[error("{list}: {}: each entry needs a name of its own", quoted(name))]
+    HolderName { list: &'static str, name: String },
+    #[error("{list}: {}: {error}", quoted(name))]
+    Grants { list: &'static str, name: String, error: InvalidGrants },
+    #[error("everyone: {0}")]
+    Everyone(InvalidGrants),
+}
+
 impl AccessFile {
-    pub(crate) fn read(path: &str) -> Result<Self, String> {
-        let text = std::fs::read_to_string(path).map_err(|error| format!("read {path}: {error}"))?;
+    pub(crate) fn read(path: &str) -> Result<Self, AccessFileError> {
+        let text = std::fs::read_to_string(path)
+            .map_err(|error| AccessFileError::Read { path: path.to_owned(), error })?;
         Self::parse(path, &text)
     }
 
     /// A misspelt key is an error: without its `selectors`, a grant would cover all streams.
-    pub(crate) fn parse(path: &str, text: &str) -> Result<Self, String> {
+    pub(crate) fn parse(path: &str, text: &str) -> Result<Self, AccessFileError> {
         let describe = |mut problem: Problem| {
             problem.path = problem.path.trim_start_matches('.').to_owned();
-            problem.to_string()
+            AccessFileError::Syntax(problem)
         };
         let empty = parse_yaml(path, "").map_err(describe)?;
         let node = parse_yaml(path, text).map_err(describe)?;
@@ -94,36 +138,34 @@ impl AccessFile {
             return Err(describe(problem));
         }
         if let Some(empty) = find_empty_selectors(&node) {
-            return Err(format!("{}: {EMPTY_SELECTORS}", empty.origin()));
+            return Err(AccessFileError::EmptySelectors(empty.origin().clone()));
         }
-        Self::compile(text).map_err(|reason| format!("{path}: {reason}"))
+        Self::compile(text)
+            .map_err(|error| AccessFileError::Entry { path: path.to_owned(), error: Box::new(error) })
     }
 
-    fn compile(text: FileText) -> Result<Self, String> {
+    fn compile(text: FileText) -> Result<Self, InvalidAccessEntry> {
         if [&text.secret]
             .into_iter()
             .chain(&text.previous_secrets)
             .any(|secret| secret.reveal().len() < MIN_SECRET_BYTES)
         {
-            return Err(format!(
-                "secret and previous_secrets need {MIN_SECRET_BYTES} random characters or more, as from `openssl rand -hex 32`"
-            ));
+            return Err(InvalidAccessEntry::ShortSecret);
         }
         if text.secret.reveal().contains("${") {
-            return Err(
-                "secret: variables are not replaced in the access file; write the secret itself".to_owned()
-            );
+            return Err(InvalidAccessEntry::VariableInSecret);
         }
         let mut keys = BTreeMap::new();
         for (index, record) in text.keys.into_iter().enumerate() {
-            let key = record.compile().map_err(|reason| format!("keys: entry {}: {reason}", index + 1))?;
+            let key =
+                record.compile().map_err(|error| InvalidAccessEntry::Key { number: index + 1, error })?;
             if let Some(twin) = keys.insert(key.id, Arc::new(key)) {
-                return Err(format!("keys: the id {} appears twice", twin.id));
+                return Err(InvalidAccessEntry::RepeatedKey { id: twin.id.to_string() });
             }
         }
         let is_key = |entry: &String| entry.starts_with(KEY_PREFIX) && entry.len() >= KEY_PREFIX.len() + 16;
         if text.denied.iter().any(is_key) {
-            return Err("denied: name a key by its id, which is the part between the underscores".to_owned());
+            return Err(InvalidAccessEntry::WholeKeyDenied);
         }
         let has_everyone = !text.everyone.is_empty();
         let everyone = has_everyone.then(|| compile_grants(&text.everyone, Holder::Person)).transpose();
@@ -135,7 +177,7 @@ impl AccessFile {
             certificates: compile_holders("certificates", text.certificates, Holder::Other)?,
             groups: compile_holders("groups", text.groups, Holder::Person)?,
             subjects: compile_holders("subjects", text.subjects, Holder::Person)?,
-            everyone: everyone.map_err(|reason| format!("everyone: {reason}"))?.unwrap_or_default(),
+            everyone: everyone.map_err(InvalidAccessEntry::Everyone)?.unwrap_or_default(),
             denied: text.denied.into_iter().collect(),
         })
     }
@@ -162,29 +204,41 @@ fn find_empty_selectors(node: &Node) -> Option<&Node> {
     node.child("selectors").filter(is_empty).or_else(|| children.find_map(find_empty_selectors))
 }
 
-fn compile_users(texts: Vec<UserText>) -> Result<BTreeMap<String, User>, String> {
+fn compile_users(texts: Vec<UserText>) -> Result<BTreeMap<String, User>, InvalidAccessEntry> {
     let mut users = BTreeMap::new();
-    for text in texts {
-        let invalid = |reason: String| format!("users: {}: {reason}", quoted(&text.name));
-        if text.name.is_empty() || text.name.contains(':') || users.contains_key(&text.name) {
-            return Err(invalid("a user needs a name of its own, without a colon".to_owned()));
+    for UserText { name, password_hash, grants } in texts {
+        if name.is_empty() || name.contains(':') || users.contains_key(&name) {
+            return Err(InvalidAccessEntry::UserName { name });
         }
-        let password = Arc::new(Password::new(text.password_hash.reveal()).map_err(invalid)?);
-        let grants = compile_grants(&text.grants, Holder::Other).map_err(invalid)?.into();
-        users.insert(text.name, User { password, grants });
+        let Some(password) = Password::new(password_hash.reveal()) else {
+            return Err(InvalidAccessEntry::PasswordHash { name });
+        };
+        let grants = compile_grants(&grants, Holder::Other).map_err(|error| InvalidAccessEntry::Grants {
+            list: "users",
+            name: name.clone(),
+            error,
+        })?;
+        users.insert(name, User { password: Arc::new(password), grants: grants.into() });
     }
     Ok(users)
 }
 
-fn compile_holders(list: &str, texts: Vec<HolderText>, holder: Holder) -> Result<GrantsByName, String> {
+fn compile_holders(
+    list: &'static str,
+    texts: Vec<HolderText>,
+    holder: Holder,
+) -> Result<GrantsByName, InvalidAccessEntry> {
     let mut holders = BTreeMap::new();
-    for text in texts {
-        let invalid = |reason: String| format!("{list}: {}: {reason}", quoted(&text.name));
-        if text.name.is_empty() || holders.contains_key(&text.name) {
-            return Err(invalid("each entry needs a name of its own".to_owned()));
+    for HolderText { name, grants } in texts {
+        if name.is_empty() || holders.contains_key(&name) {
+            return Err(InvalidAccessEntry::HolderName { list, name });
         }
-        let grants = compile_grants(&text.grants, holder).map_err(invalid)?.into();
-        holders.insert(text.name, grants);
+        let grants = compile_grants(&grants, holder).map_err(|error| InvalidAccessEntry::Grants {
+            list,
+            name: name.clone(),
+            error,
+        })?;
+        holders.insert(name, grants.into());
     }
     Ok(holders)
 }
@@ -226,8 +280,8 @@ keys:
     FirstFile { text, admin_key: Secret::new(key) }
 }
 
-/// Returns the reason why a server would refuse this text. `path` appears in it.
-pub fn check_access_file(path: &str, text: &str) -> Result<(), String> {
+/// Fails if a server would refuse this text. `path` appears in the error.
+pub fn check_access_file(path: &str, text: &str) -> Result<(), AccessFileError> {
     AccessFile::parse(path, text).map(drop)
 }
 
@@ -240,7 +294,7 @@ pub fn fuzz_access_file(bytes: &[u8]) {
 mod tests {
     use super::*;
 
-    fn with(more: &str) -> Result<AccessFile, String> {
+    fn with(more: &str) -> Result<AccessFile, AccessFileError> {
         AccessFile::parse("access.yaml", &(first_file(&Random::from_seed(1)).text + more))
     }
 
@@ -274,7 +328,7 @@ mod tests {
             ),
             ("previous_secrets: [hunter2]", "32 random characters"),
         ] {
-            let error = with(more).err().expect(more);
+            let error = with(more).err().expect(more).to_string();
             assert!(error.starts_with("access.yaml") && error.contains(reason), "{error}");
             assert!(!error.contains("hunter2"), "{error}");
         }

@@ -2,9 +2,9 @@
 
 use std::fmt;
 
-use larch_logql::{check_matcher_regexes, parse_any_selector};
+use larch_logql::{ParseError, check_matcher_regexes, parse_any_selector};
 use larch_proto::{AccessPolicy, Selector};
-use larch_types::{TenantId, quoted};
+use larch_types::{InvalidTenant, TenantId, quoted};
 use serde::{Deserialize, Serialize};
 
 /// In place of a tenant: all tenants.
@@ -58,6 +58,38 @@ pub(crate) enum Holder {
     Other,
 }
 
+/// The reason why the grants of a holder are refused.
+#[derive(Debug, thiserror::Error)]
+pub enum InvalidGrants {
+    #[error("it has no grants")]
+    Empty,
+    #[error("a grant needs roles: read, write, rules, delete, monitor or admin")]
+    NoRoles,
+    #[error("the role {role} needs tenants; \"{ALL_TENANTS}\" means all")]
+    NoTenants { role: String },
+    #[error(
+        "the role {role} covers the whole cluster, so tenants and selectors cannot limit it; give it a grant of its \
+         own"
+    )]
+    LimitedClusterRole { role: String },
+    #[error("the roles rules and delete cover all streams, so selectors cannot limit them")]
+    SelectorsWithoutEffect,
+    #[error("only people with a token have a {CLAIMED_TENANTS}")]
+    ClaimWithoutToken,
+    #[error("tenant {}: {error}", quoted(name))]
+    Tenant { name: String, error: InvalidTenant },
+    #[error("tenant {} contains a colon", quoted(name))]
+    TenantWithColon { name: String },
+    #[error("selector {}: {error}", quoted(selector))]
+    Selector { selector: String, error: ParseError },
+    #[error("selector {}: it has no matcher; leave it out to grant all streams", quoted(selector))]
+    NoMatcher { selector: String },
+    #[error("it has more than {MAX_SELECTORS} selectors; join some with =~")]
+    TooManySelectors,
+    #[error("its selectors together: {0}")]
+    Regexes(ParseError),
+}
+
 impl AccessRole {
     fn is_for_cluster(self) -> bool {
         matches!(self, Self::Monitor | Self::Admin)
@@ -78,22 +110,22 @@ impl fmt::Display for AccessRole {
 }
 
 /// Validates the grants of one holder.
-pub(crate) fn compile_grants(texts: &[GrantText], holder: Holder) -> Result<Vec<Grant>, String> {
+pub(crate) fn compile_grants(texts: &[GrantText], holder: Holder) -> Result<Vec<Grant>, InvalidGrants> {
     if texts.is_empty() {
-        return Err("it has no grants".to_owned());
+        return Err(InvalidGrants::Empty);
     }
     if texts.iter().map(|text| text.selectors.len()).sum::<usize>() > MAX_SELECTORS {
-        return Err(format!("it has more than {MAX_SELECTORS} selectors; join some with =~"));
+        return Err(InvalidGrants::TooManySelectors);
     }
     let grants = texts.iter().map(|text| Grant::compile(text, holder)).collect::<Result<Vec<_>, _>>()?;
     let selectors = grants.iter().flat_map(|grant| &grant.selectors);
     check_matcher_regexes(selectors.flat_map(|selector| &selector.matchers))
-        .map_err(|error| format!("its selectors together: {error}"))?;
+        .map_err(InvalidGrants::Regexes)?;
     Ok(grants)
 }
 
 impl Grant {
-    fn compile(text: &GrantText, holder: Holder) -> Result<Self, String> {
+    fn compile(text: &GrantText, holder: Holder) -> Result<Self, InvalidGrants> {
         check_roles(text)?;
         let mut grant = Self {
             has_all_tenants: false,
@@ -106,15 +138,15 @@ impl Grant {
             match name.as_str() {
                 ALL_TENANTS => grant.has_all_tenants = true,
                 CLAIMED_TENANTS if holder == Holder::Person => grant.has_claimed_tenants = true,
-                CLAIMED_TENANTS => return Err(format!("only people with a token have a {CLAIMED_TENANTS}")),
+                CLAIMED_TENANTS => return Err(InvalidGrants::ClaimWithoutToken),
                 _ => grant.tenants.push(exact_tenant(name)?),
             }
         }
         for selector in &text.selectors {
-            let invalid = |reason: &dyn fmt::Display| format!("selector {}: {reason}", quoted(selector));
-            let matchers = parse_any_selector(selector).map_err(|error| invalid(&error))?;
+            let matchers = parse_any_selector(selector)
+                .map_err(|error| InvalidGrants::Selector { selector: selector.clone(), error })?;
             if matchers.is_empty() {
-                return Err(invalid(&"it has no matcher; leave it out to grant all streams"));
+                return Err(InvalidGrants::NoMatcher { selector: selector.clone() });
             }
             grant.selectors.push(Selector { matchers });
         }
@@ -138,35 +170,32 @@ impl Grant {
     }
 }
 
-fn check_roles(text: &GrantText) -> Result<(), String> {
+fn check_roles(text: &GrantText) -> Result<(), InvalidGrants> {
     if text.roles.is_empty() {
-        return Err("a grant needs roles: read, write, rules, delete, monitor or admin".to_owned());
+        return Err(InvalidGrants::NoRoles);
     }
     let can_select = text.roles.iter().any(|role| !matches!(role, AccessRole::Rules | AccessRole::Delete));
     if !can_select && !text.selectors.is_empty() {
-        return Err("the roles rules and delete cover all streams, so selectors cannot limit them".to_owned());
+        return Err(InvalidGrants::SelectorsWithoutEffect);
     }
     let is_limited = text.tenants.iter().any(|name| name != ALL_TENANTS) || !text.selectors.is_empty();
     for role in &text.roles {
         if role.is_for_cluster() && is_limited {
-            return Err(format!(
-                "the role {role} covers the whole cluster, so tenants and selectors cannot limit it; give it a grant of \
-                 its own"
-            ));
+            return Err(InvalidGrants::LimitedClusterRole { role: role.to_string() });
         }
         if !role.is_for_cluster() && text.tenants.is_empty() {
-            return Err(format!("the role {role} needs tenants; \"{ALL_TENANTS}\" means all"));
+            return Err(InvalidGrants::NoTenants { role: role.to_string() });
         }
     }
     Ok(())
 }
 
 /// Parses a tenant without the remark that a header may have: `shop:admin` must not become `shop`.
-pub(crate) fn exact_tenant(name: &str) -> Result<TenantId, String> {
+pub(crate) fn exact_tenant(name: &str) -> Result<TenantId, InvalidGrants> {
     match name.parse::<TenantId>() {
         Ok(tenant) if tenant.as_str() == name => Ok(tenant),
-        Ok(_) => Err(format!("tenant {} contains a colon", quoted(name))),
-        Err(error) => Err(format!("tenant {}: {error}", quoted(name))),
+        Ok(_) => Err(InvalidGrants::TenantWithColon { name: name.to_owned() }),
+        Err(error) => Err(InvalidGrants::Tenant { name: name.to_owned(), error }),
     }
 }
 
@@ -223,7 +252,7 @@ pub(crate) fn tenants_with(grants: &[Grant], role: AccessRole) -> GrantedTenants
 mod tests {
     use super::*;
 
-    fn compile(json: &str, holder: Holder) -> Result<Vec<Grant>, String> {
+    fn compile(json: &str, holder: Holder) -> Result<Vec<Grant>, InvalidGrants> {
         compile_grants(&serde_json::from_str::<Vec<GrantText>>(json).unwrap(), holder)
     }
 
@@ -279,7 +308,7 @@ mod tests {
             (r#"[{"tenants": ["a"], "roles": ["read"], "selectors": ["{}"]}]"#, "no matcher"),
             (r#"[{"tenants": ["a"], "roles": ["read"], "selectors": ["{a=\"b\"} |= `c`"]}]"#, "selector"),
         ] {
-            let error = compile(json, Holder::Other).unwrap_err();
+            let error = compile(json, Holder::Other).unwrap_err().to_string();
             assert!(error.contains(reason), "{json}: {error}");
         }
     }

@@ -12,11 +12,11 @@ use std::str::FromStr;
 use std::sync::Arc;
 
 use larch_runtime::Random;
-use larch_types::{ByteSize, Timestamp};
+use larch_types::{ByteSize, InvalidTimestamp, Timestamp};
 use serde::{Deserialize, Serialize};
 use subtle::ConstantTimeEq;
 
-use crate::grant::{Grant, GrantText, Holder, compile_grants};
+use crate::grant::{Grant, GrantText, Holder, InvalidGrants, compile_grants};
 
 pub(crate) const KEY_PREFIX: &str = "larch_";
 
@@ -51,6 +51,28 @@ pub(crate) struct KnownKey {
     pub(crate) record: KeyRecord,
 }
 
+/// It does not quote the text, which may be a whole key.
+#[derive(Debug, thiserror::Error)]
+#[error("an id has 16 hexadecimal digits: it is the part of a key between the underscores")]
+pub struct InvalidCredentialId;
+
+/// The reason why the record of a key is refused.
+#[derive(Debug, thiserror::Error)]
+pub enum InvalidKeyRecord {
+    #[error(transparent)]
+    Id(#[from] InvalidCredentialId),
+    #[error("sha256 must have 64 hexadecimal digits in lower case")]
+    Hash,
+    #[error("a name has at most {MAX_NAME_BYTES} bytes, and no control characters")]
+    Name,
+    #[error("daily_scanned_bytes must not be 0; leave it out for no limit")]
+    ZeroBudget,
+    #[error("expires: {0}")]
+    Expiry(InvalidTimestamp),
+    #[error(transparent)]
+    Grants(#[from] InvalidGrants),
+}
+
 impl CredentialId {
     pub(crate) fn new(random: &Random) -> Self {
         Self(random.next_u64())
@@ -64,14 +86,11 @@ impl CredentialId {
 }
 
 impl FromStr for CredentialId {
-    type Err = &'static str;
+    type Err = InvalidCredentialId;
 
-    /// The error does not quote the text, which may be a whole key.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let number = u64::from_str_radix(text, 16).ok().filter(|_| is_hex(text, 16));
-        number
-            .map(Self)
-            .ok_or("an id has 16 hexadecimal digits: it is the part of a key between the underscores")
+        number.map(Self).ok_or(InvalidCredentialId)
     }
 }
 
@@ -90,19 +109,19 @@ impl KeyRecord {
         (key, record)
     }
 
-    pub(crate) fn compile(self) -> Result<KnownKey, String> {
+    pub(crate) fn compile(self) -> Result<KnownKey, InvalidKeyRecord> {
         let id = self.id.parse()?;
         if !is_hex(&self.sha256, 64) {
-            return Err("sha256 must have 64 hexadecimal digits in lower case".to_owned());
+            return Err(InvalidKeyRecord::Hash);
         }
         if self.name.len() > MAX_NAME_BYTES || self.name.contains(char::is_control) {
-            return Err(format!("a name has at most {MAX_NAME_BYTES} bytes, and no control characters"));
+            return Err(InvalidKeyRecord::Name);
         }
         if self.daily_scanned_bytes.is_some_and(|bytes| bytes.as_u64() == 0) {
-            return Err("daily_scanned_bytes must not be 0; leave it out for no limit".to_owned());
+            return Err(InvalidKeyRecord::ZeroBudget);
         }
         let expires = self.expires.as_deref().map(Timestamp::from_str).transpose();
-        let expires = expires.map_err(|error| format!("expires: {error}"))?;
+        let expires = expires.map_err(InvalidKeyRecord::Expiry)?;
         let grants = compile_grants(&self.grants, Holder::Other)?.into();
         Ok(KnownKey { id, grants, expires, record: self })
     }

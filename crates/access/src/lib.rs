@@ -33,9 +33,13 @@ mod tenant_list;
 
 pub use access::Access;
 pub use audit::{AuditFinding, AuditReport, AuditVerifier, OpenChain, read_audit_day};
-pub use file::{FirstFile, check_access_file, first_file, fuzz_access_file};
+pub use file::{
+    AccessFileError, FirstFile, InvalidAccessEntry, check_access_file, first_file, fuzz_access_file,
+};
 pub use forwarding::vouch;
+pub use grant::InvalidGrants;
 pub use guard::{ForeignPage, route_of};
+pub use key::{InvalidCredentialId, InvalidKeyRecord};
 pub use oidc::fuzz_token;
 pub use password::hash_password;
 pub use settings::AccessSettings;

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use argon2::{Argon2, PasswordHash, PasswordHasher, PasswordVerifier};
+use argon2::{Argon2, PasswordHash, PasswordHasher, PasswordVerifier, password_hash};
 use larch_api::Denial;
 use larch_runtime::{Env, Random};
 use larch_types::{ErrorKind, Monotonic};
@@ -58,19 +58,19 @@ struct Misses {
 type Sender = (Option<IpAddr>, String);
 
 /// The value of `password_hash` in the access file.
-pub fn hash_password(password: &str, random: &Random) -> Result<String, String> {
+pub fn hash_password(password: &str, random: &Random) -> Result<String, password_hash::Error> {
     let hash =
         Argon2::default().hash_password_with_salt(password.as_bytes(), &random.next_u128().to_le_bytes());
-    hash.map(|hash| hash.to_string()).map_err(|error| error.to_string())
+    hash.map(|hash| hash.to_string())
 }
 
 impl Password {
-    pub(crate) fn new(text: &str) -> Result<Self, String> {
-        let parsed = PasswordHash::new(text)
+    /// `None` if the text is no Argon2 hash.
+    pub(crate) fn new(text: &str) -> Option<Self> {
+        let hash = PasswordHash::new(text)
             .ok()
-            .filter(|parsed| text.starts_with("$argon2") && parsed.hash.is_some());
-        let hash = parsed.ok_or("password_hash is no Argon2 hash; `larchctl access hash` prints one")?;
-        Ok(Self { text: text.into(), hash })
+            .filter(|parsed| text.starts_with("$argon2") && parsed.hash.is_some())?;
+        Some(Self { text: text.into(), hash })
     }
 }
 

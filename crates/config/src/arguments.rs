@@ -36,6 +36,15 @@ pub struct Arguments {
     pub words: Vec<String>,
 }
 
+/// An argument is invalid. It appears without its value, which may be a secret.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum ArgumentError {
+    #[error("bad flag syntax: {0}")]
+    BadSyntax(String),
+    #[error("flag needs a value: -{0}")]
+    MissingValue(String),
+}
+
 impl Arguments {
     pub fn switch(&self, name: &str) -> bool {
         self.own.get(name).is_some_and(|value| is_true(value))
@@ -55,13 +64,12 @@ fn is_flag(argument: &str) -> bool {
     argument.strip_prefix('-').is_some_and(|rest| !rest.starts_with(|first: char| first.is_ascii_digit()))
 }
 
-/// Splits arguments into the program's `own` flags and settings. `kind_of` looks up the flag of a setting. The
-/// error is a message for the user.
+/// Splits arguments into the program's `own` flags and settings. `kind_of` looks up the flag of a setting.
 pub fn parse_arguments(
     arguments: &[String],
     own: &[FlagSpec],
     kind_of: impl Fn(&str) -> FlagKind,
-) -> Result<Arguments, String> {
+) -> Result<Arguments, ArgumentError> {
     let mut parsed = Arguments::default();
     let mut rest = arguments.iter();
     while let Some(argument) = rest.next() {
@@ -78,7 +86,7 @@ pub fn parse_arguments(
             None => (flag, None),
         };
         if name.is_empty() || name.starts_with('-') {
-            return Err(format!("bad flag syntax: {}", without_value(argument)));
+            return Err(ArgumentError::BadSyntax(without_value(argument)));
         }
         let program = own.iter().find(|spec| spec.name == name);
         let switch = match program {
@@ -92,9 +100,7 @@ pub fn parse_arguments(
         let value = match given {
             Some(value) => value,
             None if switch => "true".to_owned(),
-            None => {
-                rest.next().cloned().ok_or_else(|| format!("flag needs a value: -{}", without_value(name)))?
-            }
+            None => rest.next().cloned().ok_or_else(|| ArgumentError::MissingValue(without_value(name)))?,
         };
         if program.is_some() {
             parsed.own.insert(name.to_owned(), value);
@@ -120,6 +126,7 @@ mod tests {
             "redis" => FlagKind::Untyped,
             _ => FlagKind::Unknown,
         })
+        .map_err(|error| error.to_string())
     }
 
     #[test]

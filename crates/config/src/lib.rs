@@ -52,7 +52,7 @@ mod tree;
 mod typed;
 mod yaml;
 
-pub use arguments::{Arguments, FlagKind, FlagSpec, parse_arguments};
+pub use arguments::{ArgumentError, Arguments, FlagKind, FlagSpec, parse_arguments};
 pub use environment::Environment;
 pub use expand::expand_environment;
 pub use ignored::IgnoredKeys;

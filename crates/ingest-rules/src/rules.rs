@@ -46,8 +46,9 @@ impl IngestRules {
             if rule.action.hides_values() && limits.ingest_rules_key.is_empty() {
                 return Err(invalid("it needs a key; set ingest_rules_key".to_owned()));
             }
+            let query = rule.query().map_err(|error| invalid(error.to_string()))?;
             rules.push(CompiledRule {
-                selector: rule.query().and_then(|query| Selector::new(&query, limits)).map_err(invalid)?,
+                selector: Selector::new(&query, limits).map_err(invalid)?,
                 sampler: (rule.action == IngestAction::Sample).then(|| Sampler::new(rule)),
                 written: rule.clone(),
             });

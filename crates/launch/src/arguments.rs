@@ -1,6 +1,6 @@
 //! Command line flags that are no settings, and the parser for all arguments.
 
-use larch_config::{Arguments, FlagKind, FlagSpec, Schema, parse_arguments};
+use larch_config::{ArgumentError, Arguments, FlagKind, FlagSpec, Schema, parse_arguments};
 use larch_settings::LOKI_FLAGS;
 
 const FLAGS: [FlagSpec; 15] = [
@@ -29,8 +29,8 @@ const fn switch(name: &'static str) -> FlagSpec {
     FlagSpec { name, switch: true }
 }
 
-/// The schema tells which settings are switches, whose flags need no value. The error is the text to show.
-pub(crate) fn parse(arguments: &[String], schema: &Schema) -> Result<Arguments, String> {
+/// The schema tells which settings are switches, whose flags need no value.
+pub(crate) fn parse(arguments: &[String], schema: &Schema) -> Result<Arguments, ArgumentError> {
     parse_arguments(arguments, &FLAGS, |name| kind_of(name, schema))
 }
 

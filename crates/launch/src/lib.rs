@@ -47,4 +47,4 @@ mod version;
 
 pub use cli::main;
 pub use program::Program;
-pub use tool::{Tool, configured_bucket, separate_settings, with_existing_store, with_store};
+pub use tool::{Tool, ToolError, configured_bucket, separate_settings, with_existing_store, with_store};

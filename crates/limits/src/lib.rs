@@ -35,8 +35,8 @@ pub use retention::{InvalidRetention, Retention};
 pub use settings::{
     AlertmanagerClientSettings, AlertmanagerSettings, AttributeAction, AttributesSettings,
     AuthorizationSettings, BasicAuthSettings, BlockedQuery, BlockedUntil, BuiltInPattern, DeletionMode,
-    DeniedAction, GenericFields, IngestAction, IngestRule, LabelRules, LimitsSettings, MAX_INGEST_RULES,
-    OperationalSettings, OtlpLimits, PolicyLimits, PriorityStream, QueryKind, QueueSettings, RateStrategy,
-    RelabelAction, RelabelSettings, RemoteWriteSettings, RemoteWriteTls, ResourceAttributes,
-    RuntimeConfigSettings, ShardStreamsSettings, SseType, StreamRate, StreamRetention,
+    DeniedAction, GenericFields, IngestAction, IngestRule, InvalidRuleSelector, LabelRules, LimitsSettings,
+    MAX_INGEST_RULES, OperationalSettings, OtlpLimits, PolicyLimits, PriorityStream, QueryKind,
+    QueueSettings, RateStrategy, RelabelAction, RelabelSettings, RemoteWriteSettings, RemoteWriteTls,
+    ResourceAttributes, RuntimeConfigSettings, ShardStreamsSettings, SseType, StreamRate, StreamRetention,
 };

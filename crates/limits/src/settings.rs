@@ -17,7 +17,7 @@ mod sharding;
 
 pub use alertmanager::{AlertmanagerClientSettings, AlertmanagerSettings};
 pub use discovery::GenericFields;
-pub use ingest_rules::{BuiltInPattern, IngestAction, IngestRule, MAX_INGEST_RULES};
+pub use ingest_rules::{BuiltInPattern, IngestAction, IngestRule, InvalidRuleSelector, MAX_INGEST_RULES};
 pub use labels::{DeniedAction, LabelRules};
 pub use larch_relabel::{RelabelAction, RelabelSettings};
 pub use limits::{LimitsSettings, RateStrategy, SseType};

@@ -4,6 +4,8 @@
 //! hundred times the memory of its text.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::error::Error;
+use std::sync::Arc;
 
 use larch_logql::Sample;
 use larch_template::AlertWork;
@@ -51,8 +53,8 @@ impl Expansion {
     }
 
     /// Provides the result that [`Progress::Needs`] asked for.
-    pub fn answer(&mut self, query: String, result: Result<Vec<Sample>, String>) {
-        self.answers.insert(query, result);
+    pub fn answer(&mut self, query: String, result: Result<Vec<Sample>, Box<dyn Error + Send + Sync>>) {
+        self.answers.insert(query, result.map_err(Arc::from));
     }
 
     /// Expands as many samples as possible. All calls together get the steps of one budget.

@@ -64,5 +64,5 @@ pub use rows::{Column, InvalidRows, QueryResult};
 pub use schedule::Schedule;
 pub use shared::SharedQueries;
 pub use templates::TemplateContext;
-pub use test_file::{CheckFailure, FileKind, RuleTest, TestFile};
+pub use test_file::{CheckError, CheckFailure, FileKind, RuleTest, TestFile};
 pub use write::{fingerprint, write_file, write_group, write_namespaces, write_readable_group};

@@ -2,6 +2,8 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::error::Error;
+use std::sync::Arc;
 
 use larch_logql::{Sample, compile_for_template};
 use larch_template::{AlertInput, AlertSample, AlertWork, Template};
@@ -37,7 +39,18 @@ pub struct TemplateContext<'a> {
 
 /// Results of the queries that templates run, by query. Templates cannot wait for a result, so they are executed again
 /// when it is there.
-pub(crate) type QueryAnswers = BTreeMap<String, Result<Vec<Sample>, String>>;
+pub(crate) type QueryAnswers = BTreeMap<String, Result<Vec<Sample>, Arc<dyn Error + Send + Sync>>>;
+
+/// The reason why the function `query` of a template has no result.
+#[derive(Debug, thiserror::Error)]
+enum AnswerError {
+    #[error(transparent)]
+    Failed(Arc<dyn Error + Send + Sync>),
+    #[error("more than {MAX_QUERIES} queries in the templates of a rule")]
+    TooManyQueries,
+    #[error("no result yet")]
+    Missing,
+}
 
 /// The input of all templates of a rule.
 pub(crate) struct TemplateInput<'a> {
@@ -89,13 +102,11 @@ impl<'t> Text<'t> {
         let missing = RefCell::new(None);
         let query = |query: &str| match answers.get(query) {
             Some(Ok(samples)) => Ok(samples.iter().map(alert_sample).collect()),
-            Some(Err(error)) => Err(error.clone()),
-            None if answers.len() >= MAX_QUERIES => {
-                Err(format!("more than {MAX_QUERIES} queries in the templates of a rule"))
-            }
+            Some(Err(error)) => Err(AnswerError::Failed(Arc::clone(error)).into()),
+            None if answers.len() >= MAX_QUERIES => Err(AnswerError::TooManyQueries.into()),
             None => {
                 missing.replace(Some(query.to_owned()));
-                Err("no result yet".to_owned())
+                Err(AnswerError::Missing.into())
             }
         };
         let mut out = Vec::new();

@@ -88,10 +88,9 @@ impl<'a> Trial<'a> {
             match expansion.advance(rule, &context, budget)? {
                 Progress::Done(found) => break found,
                 Progress::Needs(query) => {
-                    let metric = parse_metric(&query).map_err(|error| error.to_string());
-                    let answer = metric
-                        .and_then(|metric| evaluate(&metric, lines, now).map_err(|error| error.to_string()));
-                    expansion.answer(query, answer);
+                    let metric = parse_metric(&query).map_err(EvalError::from);
+                    let answer = metric.and_then(|metric| evaluate(&metric, lines, now));
+                    expansion.answer(query, answer.map_err(Box::from));
                 }
             }
         };

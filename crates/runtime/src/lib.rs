@@ -49,7 +49,7 @@ pub use fair::{FairQueue, Turn};
 pub use http_client::{Connect, ConnectError, HttpClient, HttpClientError, HttpOptions, Proxy};
 pub use job::{Job, Next, spawn_job};
 pub use pause::Pause;
-pub use process::{Budgets, Module, ModuleState, Process, StartError, StopPhase};
+pub use process::{Budgets, Module, ModuleState, NotReady, Process, StartError, StopPhase};
 pub use random::Random;
 pub use read_threads::ReadThreads;
 pub use reload::FileWatch;

@@ -2,11 +2,12 @@
 //!
 //! Files are polled, because Kubernetes replaces a mounted secret by switching a link, which file events miss.
 
+use std::error::Error;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use larch_telemetry::{Gauge, Registry, Spec};
-use larch_types::Timestamp;
+use larch_types::{Timestamp, with_causes};
 use tracing::{error, info};
 
 use crate::{Env, Job, Next, Scope, spawn_job};
@@ -20,12 +21,14 @@ const FAILED: Spec<1> = Spec {
     labels: ["files"],
 };
 
+type Reload = Box<dyn FnMut() -> Result<(), Box<dyn Error>> + Send>;
+
 /// Files that belong together, such as a certificate and its key.
 pub struct FileWatch {
     env: Env,
     name: &'static str,
     paths: Vec<PathBuf>,
-    reload: Box<dyn FnMut() -> Result<(), String> + Send>,
+    reload: Reload,
     failed: Gauge,
     /// The content at the last poll, and at the last reload. An unreadable file has none.
     seen: Vec<Option<Vec<u8>>>,
@@ -39,15 +42,15 @@ impl FileWatch {
     }
 
     /// `name` appears in the metric and in logs. `reload` reads the files itself, and changes nothing if it fails.
-    pub fn new(
+    pub fn new<E: Error + 'static>(
         env: &Env,
         metrics: &Registry,
         name: &'static str,
         paths: Vec<PathBuf>,
-        reload: impl FnMut() -> Result<(), String> + Send + 'static,
+        mut reload: impl FnMut() -> Result<(), E> + Send + 'static,
     ) -> Self {
         let failed = metrics.gauge(FAILED).with([name]);
-        let reload = Box::new(reload);
+        let reload: Reload = Box::new(move || Ok(reload()?));
         Self { env: env.clone(), name, paths, reload, failed, seen: Vec::new(), loaded: Vec::new() }
     }
 
@@ -76,7 +79,8 @@ impl Job for FileWatch {
             Ok(()) => info!(files = self.name, "reloaded changed files"),
             Err(error) => error!(
                 files = self.name,
-                error, "changed files are invalid; their previous version stays in use"
+                error = with_causes(error.as_ref()),
+                "changed files are invalid; their previous version stays in use"
             ),
         }
         self.failed.set(i64::from(result.is_err()));
@@ -100,9 +104,9 @@ mod tests {
         let loads = Arc::new(Mutex::new(Vec::new()));
         let file = path.clone();
         let all = Arc::clone(&loads);
-        let reload = move || {
-            let text = std::fs::read_to_string(&file).map_err(|error| error.to_string())?;
-            all.lock().push(text.parse::<u32>().map_err(|error| error.to_string())?);
+        let reload = move || -> std::io::Result<()> {
+            let text = std::fs::read_to_string(&file)?;
+            all.lock().push(text.parse::<u32>().map_err(std::io::Error::other)?);
             Ok(())
         };
         let mut watch =

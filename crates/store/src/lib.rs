@@ -60,7 +60,7 @@ pub use catalog::{
 };
 pub use deletes::{
     DELETES_LEASE, DeleteDocument, DeleteReport, DeleteRequest, DeleteState, DeleteStep, Deletes,
-    MAX_FILTER_BYTES, NewDelete, RemovedRows,
+    InvalidDeleteDocument, MAX_FILTER_BYTES, NewDelete, RemovedRows,
 };
 pub use disk_cache::{MAX_UNUSED_CACHE_AGE, OpenCacheError, fuzz_slab, slab_examples};
 pub use error::{Failure, StoreError};
@@ -77,10 +77,10 @@ pub use listing::{
 };
 pub use maintenance::{
     AUDIT_CHECKPOINTS, CheckTotals, Content, Copies, CopyDirection, CopyPart, CopyReport, CopyRoute,
-    CopyTotals, Depth, Facts, Finding, IntactCopy, MAX_ACCESS_OBJECT_BYTES, Mark, Problem, Rebuild,
-    RebuildMode, RebuildTotals, check_documents, check_segment, check_tenant, copy_audit_log, copy_keys,
-    copy_marks, copy_tenant, has_access_objects, is_obsolete, is_repeated, list_pins, pin, pin_expiry,
-    read_facts, rebuild_tenant, sort_pins, unpin, upload_tenant,
+    CopyTotals, Corruption, Depth, Facts, Finding, IntactCopy, MAX_ACCESS_OBJECT_BYTES, Mark, Problem,
+    Rebuild, RebuildMode, RebuildTotals, check_documents, check_segment, check_tenant, copy_audit_log,
+    copy_keys, copy_marks, copy_tenant, has_access_objects, is_obsolete, is_repeated, list_pins, pin,
+    pin_expiry, read_facts, rebuild_tenant, sort_pins, unpin, upload_tenant,
 };
 pub use nodes::{NodeRecord, NodeRegistry, RegistryError, RegistryView};
 pub use notes::Note;

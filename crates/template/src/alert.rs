@@ -8,6 +8,7 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
+use std::error::Error;
 use std::rc::Rc;
 
 use crate::matcher::{CompileError, Regex};
@@ -27,8 +28,8 @@ pub struct AlertInput<'a> {
     pub value: f64,
     /// Time of the evaluation in nanoseconds since 1970.
     pub now: i64,
-    /// Runs an instant query for the function `query`.
-    pub query: &'a dyn Fn(&str) -> Result<Vec<AlertSample>, String>,
+    /// Runs an instant query for the function `query`. An error fails the execution with its text.
+    pub query: &'a dyn Fn(&str) -> Result<Vec<AlertSample>, Box<dyn Error>>,
     /// Returns whether the execution was cancelled. It is called regularly; if it returns true, the execution fails.
     pub is_stopped: &'a dyn Fn() -> bool,
     pub work: &'a AlertWork,
@@ -115,7 +116,7 @@ mod tests {
         let query = |query: &str| match query {
             "down" => Ok(vec![sample("b", 2.0), sample("a", 1.0)]),
             "none" => Ok(Vec::new()),
-            other => Err(format!("cannot run {other}")),
+            other => Err(format!("cannot run {other}").into()),
         };
         let work = AlertWork::default();
         let input = AlertInput {

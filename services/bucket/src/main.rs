@@ -72,7 +72,8 @@ fn parse(mut arguments: impl Iterator<Item = String>) -> Option<(Command, Vec<St
 }
 
 fn run(command: &Command, settings: &[String]) -> Result<Report, String> {
-    let access = larch_launch::configured_bucket(settings)?
+    let access = larch_launch::configured_bucket(settings)
+        .map_err(|error| error.to_string())?
         .ok_or("the configuration names no S3 bucket; set storage_config.object_store.s3.bucket_name")?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|error| format!("start a runtime: {error}"))?;

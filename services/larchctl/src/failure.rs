@@ -6,6 +6,7 @@ use std::path::Path;
 
 use http::StatusCode;
 use larch_client::{ClientError, SetupError};
+use larch_launch::ToolError;
 
 /// Exit code after Ctrl-C, as shells report it.
 pub(crate) const INTERRUPTED: u8 = 130;
@@ -62,6 +63,12 @@ impl Failure {
             Self::Denied(_) => 4,
             Self::Interrupted => INTERRUPTED,
         }
+    }
+}
+
+impl From<ToolError> for Failure {
+    fn from(error: ToolError) -> Self {
+        Self::Usage(error.to_string())
     }
 }
 

@@ -19,6 +19,12 @@ pub(super) struct Network {
     is_v4: bool,
 }
 
+#[derive(Debug, thiserror::Error)]
+#[error("{} is neither an address nor a network such as 10.0.0.0/8", quoted(text))]
+pub(super) struct InvalidNetwork {
+    text: String,
+}
+
 impl Network {
     fn contains(self, address: IpAddr) -> bool {
         address.is_ipv4() == self.is_v4
@@ -27,10 +33,10 @@ impl Network {
 }
 
 impl FromStr for Network {
-    type Err = String;
+    type Err = InvalidNetwork;
 
-    fn from_str(text: &str) -> Result<Self, String> {
-        let invalid = || format!("{} is neither an address nor a network such as 10.0.0.0/8", quoted(text));
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let invalid = || InvalidNetwork { text: text.to_owned() };
         let (address, length) =
             text.split_once('/').map_or((text, None), |(address, length)| (address, Some(length)));
         let address: IpAddr = address.parse().map_err(|_| invalid())?;

@@ -3,7 +3,7 @@
 use larch_types::{ByteSize, InvalidSetting, Span, TenantId, ensure};
 use serde::{Deserialize, Serialize};
 
-use super::address::Network;
+use super::address::{InvalidNetwork, Network};
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -60,7 +60,10 @@ impl AuditSettings {
     }
 
     pub(super) fn parsed_proxies(&self) -> Result<Vec<Network>, InvalidSetting> {
-        let invalid = |reason: String| InvalidSetting { key: "audit.trusted_proxies".to_owned(), reason };
+        let invalid = |error: InvalidNetwork| InvalidSetting {
+            key: "audit.trusted_proxies".to_owned(),
+            reason: error.to_string(),
+        };
         self.trusted_proxies.iter().map(|text| text.parse().map_err(invalid)).collect()
     }
 }

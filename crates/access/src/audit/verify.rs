@@ -11,7 +11,7 @@ use larch_types::{Day, Span, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use super::chain::{ChainId, Checkpoint, FOLDER, FileId, Keys, Link, lines};
-use crate::file::AccessFile;
+use crate::file::{AccessFile, AccessFileError};
 use crate::secrets::Secrets;
 
 /// Most files have a few kilobytes.
@@ -79,8 +79,7 @@ struct Progress {
 }
 
 impl AuditVerifier {
-    /// The error is the text to show.
-    pub fn new(access_file: &str) -> Result<Self, String> {
+    pub fn new(access_file: &str) -> Result<Self, AccessFileError> {
         Ok(Self::with_secrets(&AccessFile::read(access_file)?.secrets))
     }
 

@@ -1,6 +1,8 @@
 //! Rules that drop, sample or redact incoming lines. `larch-ingest-rules` applies them.
 
-use larch_logql::{Expr, LogExpr, Stage, check_stages, compile_for_template, normalized_name, parse_any_log};
+use larch_logql::{
+    Expr, LogExpr, ParseError, Stage, check_stages, compile_for_template, normalized_name, parse_any_log,
+};
 use larch_types::{InvalidSetting, ensure};
 use serde::{Deserialize, Serialize};
 
@@ -74,6 +76,15 @@ pub enum BuiltInPattern {
     Card,
 }
 
+/// The selector of an [`IngestRule`] cannot be used.
+#[derive(Debug, Clone, PartialEq, thiserror::Error)]
+pub enum InvalidRuleSelector {
+    #[error(r#"{0}; write a selector with filters, such as {{app="x"}} |= "y""#)]
+    Syntax(ParseError),
+    #[error("line_format and label_format cannot be used here; use parsers and filters")]
+    Template,
+}
+
 impl IngestAction {
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -95,18 +106,14 @@ impl IngestAction {
 }
 
 impl IngestRule {
-    /// Parses the selector. The error is the text to show.
-    pub fn query(&self) -> Result<LogExpr, String> {
+    /// Parses the selector.
+    pub fn query(&self) -> Result<LogExpr, InvalidRuleSelector> {
         let text = if self.selector.trim().is_empty() { "{}" } else { &self.selector };
-        let invalid =
-            |error| format!(r#"{error}; write a selector with filters, such as {{app="x"}} |= "y""#);
-        let query = parse_any_log(text).map_err(invalid)?;
-        check_stages(&Expr::Log(query.clone())).map_err(invalid)?;
+        let query = parse_any_log(text).map_err(InvalidRuleSelector::Syntax)?;
+        check_stages(&Expr::Log(query.clone())).map_err(InvalidRuleSelector::Syntax)?;
         // Templates can read the clock, so a retry could get another result.
         if query.pipeline.iter().any(|stage| matches!(stage, Stage::LineFormat(_) | Stage::LabelFormat(_))) {
-            return Err(
-                "line_format and label_format cannot be used here; use parsers and filters".to_owned()
-            );
+            return Err(InvalidRuleSelector::Template);
         }
         Ok(query)
     }
@@ -121,7 +128,9 @@ impl IngestRule {
             "selector",
             "is missing; name the lines to drop, or write '{}' for all",
         )?;
-        let query = self.query().map_err(|reason| InvalidSetting { key: "selector".to_owned(), reason })?;
+        let query = self
+            .query()
+            .map_err(|error| InvalidSetting { key: "selector".to_owned(), reason: error.to_string() })?;
         self.check_unused_keys()?;
         match self.action {
             IngestAction::Drop => Ok(()),

@@ -7,9 +7,11 @@ mod read;
 mod run;
 
 use std::collections::BTreeMap;
+use std::error::Error;
 
 use larch_config::{Origin, parse_yaml};
-use larch_types::{Labels, Span};
+use larch_logql::{EvalError, ParseError};
+use larch_types::{InvalidLabels, Labels, Span};
 
 use crate::trial::LogLine;
 
@@ -40,14 +42,33 @@ pub struct RuleTest {
 }
 
 /// A check whose result is not the expected one.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug)]
 pub struct CheckFailure {
     /// `shop.test.yaml:12: alert Errors at 5m`
     pub title: String,
     /// One text for each alert or sample, sorted by labels.
     pub expected: Vec<String>,
     /// The same for the result, or the error of its evaluation.
-    pub got: Result<Vec<String>, String>,
+    pub got: Result<Vec<String>, CheckError>,
+}
+
+/// The reason why a check has no result.
+#[derive(Debug, thiserror::Error)]
+pub enum CheckError {
+    #[error(transparent)]
+    Syntax(#[from] ParseError),
+    #[error(transparent)]
+    Query(#[from] EvalError),
+    #[error(transparent)]
+    Labels(#[from] InvalidLabels),
+    #[error("the rule files have no alert {0}")]
+    UnknownAlert(String),
+    #[error("the rule files have no recording rule {0}")]
+    UnknownRecordingRule(String),
+    #[error("this takes more than {max} evaluations: choose an earlier eval_time")]
+    TooManyEvaluations { max: i64 },
+    #[error("the evaluation at {} fails: {error}", time.to_prometheus())]
+    Rule { time: Span, error: Box<dyn Error> },
 }
 
 #[derive(Debug)]

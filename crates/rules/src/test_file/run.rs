@@ -3,7 +3,7 @@
 use larch_logql::{Expr, check_stages, parse_metric};
 use larch_types::{Labels, Span, Timestamp, quoted};
 
-use super::{Alert, Check, CheckFailure, Expectation, RuleTest, without_label};
+use super::{Alert, Check, CheckError, CheckFailure, Expectation, RuleTest, without_label};
 use crate::alerts::{ActiveAlerts, AlertState};
 use crate::check::is_name;
 use crate::program::{GroupProgram, RuleKind, Series};
@@ -33,7 +33,7 @@ impl RuleTest {
         match &check.expectation {
             Expectation::Alerts { name, alerts } => {
                 let got = self.firing_alerts(groups, name, check.eval_time);
-                (got.as_ref() != Ok(alerts)).then(|| CheckFailure {
+                (!got.as_ref().is_ok_and(|got| got == alerts)).then(|| CheckFailure {
                     title: title(&format!("alert {name}")),
                     expected: describe_alerts(alerts),
                     got: got.map(|got| describe_alerts(&got)),
@@ -55,7 +55,7 @@ impl RuleTest {
         groups: &[GroupProgram],
         name: &str,
         eval_time: Span,
-    ) -> Result<Vec<Alert>, String> {
+    ) -> Result<Vec<Alert>, CheckError> {
         let mut firing = Vec::new();
         for state in self.run_rules(groups, name, false, eval_time)? {
             for (labels, alert) in state.alerts.iter().filter(|(_, alert)| alert.state == AlertState::Firing)
@@ -73,7 +73,7 @@ impl RuleTest {
         groups: &[GroupProgram],
         expr: &str,
         eval_time: Span,
-    ) -> Result<Vec<(Labels, f64)>, String> {
+    ) -> Result<Vec<(Labels, f64)>, CheckError> {
         let mut samples = Vec::new();
         // No query is a bare name.
         if is_name(expr, true) {
@@ -83,13 +83,13 @@ impl RuleTest {
                 samples.push((without_label(&series.labels, "__name__", expr), series.value));
             }
         } else {
-            let metric = parse_metric(expr).map_err(|error| error.to_string())?;
-            check_stages(&Expr::Metric(metric.clone())).map_err(|error| error.to_string())?;
+            let metric = parse_metric(expr)?;
+            check_stages(&Expr::Metric(metric.clone()))?;
             let result = evaluate(&metric, &self.lines, Timestamp::EPOCH.plus(eval_time));
-            for sample in result.map_err(|error| error.to_string())? {
+            for sample in result? {
                 let labels =
                     Labels::from_pairs(sample.labels.iter().map(|label| (&*label.name, &*label.value)));
-                samples.push((labels.map_err(|error| error.to_string())?, sample.value));
+                samples.push((labels?, sample.value));
             }
         }
         samples.sort_by(|one, other| one.0.cmp(&other.0));
@@ -103,7 +103,7 @@ impl RuleTest {
         name: &str,
         is_recording: bool,
         eval_time: Span,
-    ) -> Result<Vec<RuleState>, String> {
+    ) -> Result<Vec<RuleState>, CheckError> {
         let mut states = Vec::new();
         for program in groups {
             for (index, rule) in program.rules.iter().enumerate() {
@@ -113,28 +113,31 @@ impl RuleTest {
             }
         }
         if states.is_empty() {
-            let kind = if is_recording { "recording rule" } else { "alert" };
-            return Err(format!("the rule files have no {kind} {name}"));
+            let unknown =
+                if is_recording { CheckError::UnknownRecordingRule } else { CheckError::UnknownAlert };
+            return Err(unknown(name.to_owned()));
         }
         Ok(states)
     }
 
-    fn run_rule(&self, program: &GroupProgram, index: usize, eval_time: Span) -> Result<RuleState, String> {
+    fn run_rule(
+        &self,
+        program: &GroupProgram,
+        index: usize,
+        eval_time: Span,
+    ) -> Result<RuleState, CheckError> {
         let interval =
             if program.group.interval.is_zero() { self.evaluation_interval } else { program.group.interval };
         let last = eval_time.nanos() / interval.nanos();
         if last >= MAX_EVALUATIONS {
-            return Err(format!(
-                "this takes more than {MAX_EVALUATIONS} evaluations: choose an earlier eval_time"
-            ));
+            return Err(CheckError::TooManyEvaluations { max: MAX_EVALUATIONS });
         }
         let mut trial = Trial::new(program, self.external_labels.clone());
         trial.external_url = &self.external_url;
         let mut series = Vec::new();
         for time in (0..=last).map(|step| Span::from_nanos(step * interval.nanos())) {
             let result = trial.evaluate_rule(index, &self.lines, Timestamp::EPOCH.plus(time));
-            series = result
-                .map_err(|error| format!("the evaluation at {} fails: {error}", time.to_prometheus()))?;
+            series = result.map_err(|error| CheckError::Rule { time, error })?;
         }
         Ok(RuleState { alerts: trial.alerts.swap_remove(index), series })
     }

@@ -37,6 +37,23 @@ struct ModuleEntry {
     state: Mutex<ModuleState>,
 }
 
+/// The reason why a process is not ready. Its text is the body of `/ready`.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum NotReady {
+    #[error("Application is stopping")]
+    Stopping,
+    /// The number of modules in each other state.
+    #[error("Some services are not Running:{}", count_lines(.0))]
+    NotRunning(BTreeMap<ModuleState, usize>),
+    /// A running module gives this reason.
+    #[error("{0}")]
+    Module(String),
+}
+
+fn count_lines(counts: &BTreeMap<ModuleState, usize>) -> String {
+    counts.iter().map(|(state, count)| format!("\n{}: {count}", state.name())).collect()
+}
+
 impl Process {
     pub fn new(env: Env) -> Self {
         Self(Arc::new(ProcessModules {
@@ -139,10 +156,9 @@ impl Process {
         }
     }
 
-    /// Fails with the text of `/ready` if the process is not ready.
-    pub fn readiness(&self) -> Result<(), String> {
+    pub fn readiness(&self) -> Result<(), NotReady> {
         if self.0.stopping.load(Ordering::Relaxed) {
-            return Err("Application is stopping".to_owned());
+            return Err(NotReady::Stopping);
         }
         let mut others: BTreeMap<ModuleState, usize> = BTreeMap::new();
         for entry in self.entries() {
@@ -151,15 +167,11 @@ impl Process {
             }
         }
         if !others.is_empty() {
-            let mut text = "Some services are not Running:".to_owned();
-            for (state, count) in others {
-                text.push_str(&format!("\n{}: {count}", state.name()));
-            }
-            return Err(text);
+            return Err(NotReady::NotRunning(others));
         }
         for entry in self.entries() {
             if let Some(reason) = entry.module.unready() {
-                return Err(reason);
+                return Err(NotReady::Module(reason));
             }
         }
         Ok(())

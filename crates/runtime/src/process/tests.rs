@@ -76,11 +76,11 @@ fn process(modules: Vec<Recorder>) -> Process {
 async fn starts_in_order_and_stops_phase_by_phase_backwards() {
     let journal = Journal::default();
     let process = process(vec![recorder("store", &journal), recorder("http", &journal)]);
-    assert_eq!(process.readiness(), Err("Some services are not Running:\nNew: 2".to_owned()));
+    assert_eq!(process.readiness().unwrap_err().to_string(), "Some services are not Running:\nNew: 2");
     process.start().await.unwrap();
     assert_eq!(process.readiness(), Ok(()));
     process.stop(&BUDGETS).await;
-    assert_eq!(process.readiness(), Err("Application is stopping".to_owned()));
+    assert_eq!(process.readiness().unwrap_err().to_string(), "Application is stopping");
     let want = "store start, http start, http withdraw, store withdraw, http refuse, store refuse, http drain, store drain, http flush, \
                 store flush, http leave, store leave, http close, store close";
     assert_eq!(journal.lock().join(", "), want);
@@ -93,7 +93,10 @@ async fn a_failed_start_names_itself_and_stops_what_ran() {
     let broken = Recorder { fails: true, ..recorder("wal", &journal) };
     let process = process(vec![recorder("store", &journal), broken, recorder("http", &journal)]);
     assert_eq!(process.start().await.unwrap_err().to_string(), "no disk");
-    assert_eq!(process.readiness(), Err("Some services are not Running:\nNew: 1\nFailed: 1".to_owned()));
+    assert_eq!(
+        process.readiness().unwrap_err().to_string(),
+        "Some services are not Running:\nNew: 1\nFailed: 1"
+    );
     process.stop(&BUDGETS).await;
     let states =
         [("store", ModuleState::Terminated), ("wal", ModuleState::Failed), ("http", ModuleState::New)];
@@ -119,7 +122,7 @@ async fn a_module_can_be_up_and_not_ready() {
     let joining = Recorder { unready: Some("Ingester not ready: joining"), ..recorder("ingester", &journal) };
     let process = process(vec![joining]);
     process.start().await.unwrap();
-    assert_eq!(process.readiness(), Err("Ingester not ready: joining".to_owned()));
+    assert_eq!(process.readiness().unwrap_err().to_string(), "Ingester not ready: joining");
 }
 
 #[tokio::test(start_paused = true)]

@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 use larch_telemetry::Registry;
-use larch_types::with_causes;
 use parking_lot::Mutex;
 use tokio::net::{TcpListener, TcpSocket, lookup_host};
 use tokio::sync::watch;
@@ -183,9 +182,7 @@ impl Server {
         };
         let sender = versions.clone();
         let reload = move || {
-            let new = PortTls::read(&tls, min_version, alpn).map_err(|error| with_causes(&error))?;
-            sender.send_replace(Arc::new(new));
-            Ok(())
+            PortTls::read(&tls, min_version, alpn).map(|new| drop(sender.send_replace(Arc::new(new))))
         };
         FileWatch::new(&self.env, &self.metrics, name, paths, reload).spawn(scope);
         versions

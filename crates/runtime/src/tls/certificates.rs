@@ -4,7 +4,6 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use larch_telemetry::Registry;
-use larch_types::with_causes;
 use parking_lot::Mutex;
 use rustls::ClientConfig;
 
@@ -65,7 +64,7 @@ impl ClientCertificates {
             for client in &clients {
                 match client.source.read() {
                     Ok(version) => *client.current.lock() = version,
-                    Err(error) => result = Err(with_causes(&error)),
+                    Err(error) => result = Err(error),
                 }
             }
             result

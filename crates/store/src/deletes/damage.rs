@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use larch_types::{DeleteRequestId, SegmentId, TenantId, Timestamp};
 
-use super::document::{DeleteReport, LogEntry, MAX_BYTES, NewDelete, RemovedRows, decode, encode};
+use super::document::{
+    DeleteReport, InvalidDeleteDocument, LogEntry, MAX_BYTES, NewDelete, RemovedRows, decode, encode,
+};
 use super::known::Part;
 use super::{DeleteRequest, Deletes, key, log_key, part_of};
 use crate::key::Key;
@@ -51,12 +53,12 @@ impl DeleteDocument {
         }
     }
 
-    /// The error says why readers cannot use the bytes.
-    pub(crate) fn check(self, bytes: &[u8]) -> Result<(), String> {
+    pub(crate) fn check(self, bytes: &[u8]) -> Result<(), InvalidDeleteDocument> {
         match self {
             Self::Request(_) => {
                 let NewDelete { query, .. } = decode(bytes)?;
-                larch_logql::parse_log(&query).map(drop).map_err(|error| error.to_string())
+                larch_logql::parse_log(&query)?;
+                Ok(())
             }
             Self::LogEntry(_) => decode::<LogEntry>(bytes).map(drop),
             Self::Rewrite(..) => decode::<RemovedRows>(bytes).map(drop),

@@ -71,14 +71,25 @@ struct Versioned<T> {
     document: T,
 }
 
+/// The reason why readers cannot use a document of a delete request.
+#[derive(Debug, thiserror::Error)]
+pub enum InvalidDeleteDocument {
+    #[error(transparent)]
+    Json(#[from] serde_json::Error),
+    #[error("it has version {0}, but this program only reads version {VERSION}")]
+    Version(u32),
+    #[error(transparent)]
+    Query(#[from] larch_logql::ParseError),
+}
+
 pub(super) fn encode(document: &impl Serialize) -> Result<Vec<u8>, String> {
     serde_json::to_vec(&Versioned { version: VERSION, document }).map_err(|error| error.to_string())
 }
 
-pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
-    let Versioned { version, document } = serde_json::from_slice(bytes).map_err(|error| error.to_string())?;
+pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, InvalidDeleteDocument> {
+    let Versioned { version, document } = serde_json::from_slice(bytes)?;
     if version != VERSION {
-        return Err(format!("it has version {version}, but this program only reads version {VERSION}"));
+        return Err(InvalidDeleteDocument::Version(version));
     }
     Ok(document)
 }

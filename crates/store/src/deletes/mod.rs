@@ -39,7 +39,7 @@ use crate::lru::Lru;
 use crate::store::Store;
 pub use damage::DeleteDocument;
 pub(crate) use damage::unlisted_requests;
-pub use document::{DeleteReport, NewDelete, RemovedRows};
+pub use document::{DeleteReport, InvalidDeleteDocument, NewDelete, RemovedRows};
 use document::{LogEntry, decode, encode};
 use filters::Filters;
 pub use filters::MAX_FILTER_BYTES;
@@ -419,7 +419,7 @@ impl Deletes {
 
     async fn get_document<T: serde::de::DeserializeOwned>(&self, key: &Key) -> Result<T, ObjectError> {
         let bytes = self.0.store.get(key, document::MAX_BYTES).await?;
-        decode(&bytes).map_err(|problem| damaged(key.as_str(), &problem))
+        decode(&bytes).map_err(|error| damaged(key.as_str(), &error.to_string()))
     }
 
     async fn put(

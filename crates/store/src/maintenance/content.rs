@@ -2,9 +2,10 @@
 
 use bytes::Bytes;
 use larch_proto::{Partition, SegmentEntry};
+use larch_types::SegmentId;
 
-use crate::catalog::{CatalogSets, Fact, MAX_FACT_BYTES, embedding_add};
-use crate::deletes::DeleteDocument;
+use crate::catalog::{CatalogSets, DecodeError, Fact, MAX_FACT_BYTES, embedding_add};
+use crate::deletes::{DeleteDocument, InvalidDeleteDocument};
 use crate::error::{Failure, StoreError};
 use crate::key::{FactKind, FactName, Key};
 use crate::store::Store;
@@ -36,6 +37,33 @@ impl Problem {
     /// Whether queries may fail or miss rows because of it.
     pub const fn is_damage(&self) -> bool {
         matches!(self, Self::Missing | Self::Corrupt(_))
+    }
+}
+
+/// The way in which the bytes of an object differ from its [`Content`].
+#[derive(Debug, thiserror::Error)]
+pub enum Corruption {
+    #[error(transparent)]
+    Segment(#[from] larch_segment::OpenError),
+    #[error("it is segment {found}, but the catalog names {expected}")]
+    OtherSegment { found: SegmentId, expected: SegmentId },
+    #[error("its rows differ from the catalog entry")]
+    OtherRows,
+    #[error(transparent)]
+    Fact(#[from] DecodeError),
+    #[error("it belongs to another partition")]
+    OtherPartition,
+    #[error(transparent)]
+    Delete(#[from] InvalidDeleteDocument),
+    #[error("it is truncated")]
+    Truncated,
+    #[error("it is too large")]
+    TooLarge,
+}
+
+impl From<Corruption> for Problem {
+    fn from(corruption: Corruption) -> Self {
+        Self::Corrupt(corruption.to_string())
     }
 }
 
@@ -83,22 +111,21 @@ impl Content {
         }
     }
 
-    /// The error says how the bytes differ.
-    pub fn check(&self, bytes: &Bytes, depth: Depth) -> Result<(), String> {
+    pub fn check(&self, bytes: &Bytes, depth: Depth) -> Result<(), Corruption> {
         match self {
             Self::Segment(entry) => check_bytes(bytes, entry, depth),
             Self::Fact { partition, name, embedded } => {
-                if Fact::decode(*name, bytes).map_err(|error| error.to_string())?.partition != *partition {
-                    return Err("it belongs to another partition".to_owned());
+                if Fact::decode(*name, bytes)?.partition != *partition {
+                    return Err(Corruption::OtherPartition);
                 }
                 for entry in embedded {
                     let start = entry.embedded.map_or(0, |place| place.offset) as usize;
                     let segment = bytes.get(start..start.saturating_add(entry.object_bytes as usize));
-                    check_bytes(&bytes.slice_ref(segment.ok_or("it is truncated")?), entry, depth)?;
+                    check_bytes(&bytes.slice_ref(segment.ok_or(Corruption::Truncated)?), entry, depth)?;
                 }
                 Ok(())
             }
-            Self::Delete(document) => document.check(bytes),
+            Self::Delete(document) => Ok(document.check(bytes)?),
             Self::Any => Ok(()),
         }
     }
@@ -110,7 +137,7 @@ impl Content {
             _ => store.get(key, self.max_bytes()).await,
         };
         Ok(match read {
-            Ok(bytes) => self.check(&bytes, Depth::Checksums).map(|()| bytes).map_err(Problem::Corrupt),
+            Ok(bytes) => self.check(&bytes, Depth::Checksums).map(|()| bytes).map_err(Problem::from),
             Err(error) => Err(problem_of(error)?),
         })
     }
@@ -120,27 +147,26 @@ impl Content {
 pub(super) fn problem_of(error: StoreError) -> Result<Problem, StoreError> {
     match error.failure() {
         Failure::Missing => Ok(Problem::Missing),
-        Failure::Short => Ok(Problem::Corrupt("it is truncated".to_owned())),
-        Failure::TooLarge => Ok(Problem::Corrupt("it is too large".to_owned())),
+        Failure::Short => Ok(Corruption::Truncated.into()),
+        Failure::TooLarge => Ok(Corruption::TooLarge.into()),
         _ => Err(error),
     }
 }
 
 /// Checks that the bytes are the complete segment of the entry.
-pub(super) fn check_bytes(bytes: &Bytes, entry: &SegmentEntry, depth: Depth) -> Result<(), String> {
-    let verified = match depth {
-        Depth::Checksums => larch_segment::verify_checksums(bytes),
-        Depth::Rows => larch_segment::verify(bytes),
+pub(super) fn check_bytes(bytes: &Bytes, entry: &SegmentEntry, depth: Depth) -> Result<(), Corruption> {
+    let segment = match depth {
+        Depth::Checksums => larch_segment::verify_checksums(bytes)?,
+        Depth::Rows => larch_segment::verify(bytes)?,
     };
-    let segment = verified.map_err(|error| error.to_string())?;
     let found = segment.provenance().id;
     let totals = segment.totals();
     if found != entry.id {
-        return Err(format!("it is segment {found}, but the catalog names {}", entry.id));
+        return Err(Corruption::OtherSegment { found, expected: entry.id });
     }
     let times = (totals.first_time, totals.last_time);
     if totals.rows != entry.rows || times != (entry.first, entry.last) {
-        return Err("its rows differ from the catalog entry".to_owned());
+        return Err(Corruption::OtherRows);
     }
     Ok(())
 }

@@ -16,7 +16,7 @@ mod upload;
 
 pub use access::{AUDIT_CHECKPOINTS, MAX_ACCESS_OBJECT_BYTES, copy_audit_log, copy_keys, has_access_objects};
 pub use check::{CheckTotals, Facts, check_documents, check_segment, check_tenant, read_facts};
-pub use content::{Content, Depth, Finding, Problem};
+pub use content::{Content, Corruption, Depth, Finding, Problem};
 pub use copies::{Copies, IntactCopy};
 pub use copy::{CopyReport, CopyTotals, copy_tenant};
 pub use copy_plan::{CopyDirection, CopyPart, CopyRoute, is_obsolete};

@@ -90,7 +90,8 @@ fn query<'a>(call: &mut Call<'_, 'a>) -> CallResult<'a> {
     if let Some(result) = alert.work.results.borrow().get(&*text) {
         return Ok(result.clone());
     }
-    let samples = (alert.query)(&String::from_utf8_lossy(&text)).map_err(CallError::Invalid)?;
+    let samples = (alert.query)(&String::from_utf8_lossy(&text))
+        .map_err(|error| CallError::Invalid(error.to_string()))?;
     for sample in &samples {
         call.budget.steps(STEPS_PER_SAMPLE + sample.labels.len())?;
         call.budget.bytes(sample.labels.iter().map(|(name, value)| name.len() + value.len()).sum())?;

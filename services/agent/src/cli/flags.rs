@@ -77,7 +77,7 @@ impl Flags {
             name if WITH_VALUE.contains(&&*name) => FlagKind::Value,
             _ => FlagKind::Switch,
         };
-        let parsed = parse_arguments(arguments, &[], kind_of)?;
+        let parsed = parse_arguments(arguments, &[], kind_of).map_err(|error| error.to_string())?;
         let given: Vec<_> =
             parsed.settings.into_iter().map(|(name, value)| (canonical(&name), value)).collect();
         for (name, value) in given.iter().filter(|(name, _)| !WITH_VALUE.contains(&&**name)) {

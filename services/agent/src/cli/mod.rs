@@ -15,7 +15,7 @@ use larch_telemetry::{LogOptions, Options, Registry, Spec, install, register_pro
 
 use self::flags::Flags;
 use crate::agent::Shared;
-use crate::convert::convert;
+use crate::convert::{Format, convert};
 use crate::intake::Board;
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -62,7 +62,8 @@ fn convert_file(flags: &Flags) -> Result<(), String> {
         return Err("usage: larch-agent convert --from=alloy|promtail FILE".to_owned());
     };
     let text = std::fs::read_to_string(name).map_err(|error| format!("cannot read {name}: {error}"))?;
-    let conversion = convert(from.parse()?, name, &text)?;
+    let from = from.parse::<Format>().map_err(|error| error.to_string())?;
+    let conversion = convert(from, name, &text)?;
     print(&conversion.yaml)?;
     if conversion.untranslated.is_empty() { Ok(()) } else { Err(conversion.untranslated.join("\n")) }
 }

@@ -28,14 +28,20 @@ pub(crate) struct Conversion {
     pub(crate) untranslated: Vec<String>,
 }
 
-impl FromStr for Format {
-    type Err = String;
+#[derive(Debug, thiserror::Error)]
+#[error("cannot convert from {}; use alloy or promtail", larch_types::quoted(name))]
+pub(crate) struct UnknownFormat {
+    name: String,
+}
 
-    fn from_str(text: &str) -> Result<Self, String> {
+impl FromStr for Format {
+    type Err = UnknownFormat;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
         match text {
             "alloy" => Ok(Self::Alloy),
             "promtail" => Ok(Self::Promtail),
-            _ => Err(format!("cannot convert from {}; use alloy or promtail", larch_types::quoted(text))),
+            _ => Err(UnknownFormat { name: text.to_owned() }),
         }
     }
 }

@@ -45,11 +45,13 @@ impl AccessCommand {
         match self {
             Self::Init { file } => init(&file),
             Self::Hash => {
-                print(&hash_password(&read_password()?, &Random::from_system()).map_err(Failure::Command)?)
+                let hash = hash_password(&read_password()?, &Random::from_system());
+                print(&hash.map_err(|error| Failure::Command(error.to_string()))?)
             }
             Self::Check { file } => {
                 let text = fs::read_to_string(&file).map_err(|error| Failure::input(&file, error))?;
-                check_access_file(&file.display().to_string(), &text).map_err(Failure::Problems)?;
+                check_access_file(&file.display().to_string(), &text)
+                    .map_err(|error| Failure::Problems(error.to_string()))?;
                 print(&format!("{} is valid", file.display()))
             }
         }

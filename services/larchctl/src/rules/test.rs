@@ -77,7 +77,7 @@ fn report(out: &mut Out, name: &str, failures: &[CheckFailure]) -> Result<(), Fa
         write_list(out, "expected:", Style::GREEN, expected)?;
         match got {
             Ok(got) => write_list(out, "got:", Style::RED, got)?,
-            Err(error) => write_list(out, "error:", Style::RED, std::slice::from_ref(error))?,
+            Err(error) => write_list(out, "error:", Style::RED, &[error.to_string()])?,
         }
     }
     out.flush()

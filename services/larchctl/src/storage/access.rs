@@ -55,7 +55,7 @@ pub(super) async fn open_archive(tool: &Tool, place: &str) -> Result<Tool, Failu
 }
 
 pub(super) async fn open_target(tool: &Tool, place: &str) -> Result<Tool, Failure> {
-    let other = tool.open_other(place).await.map_err(Failure::Usage)?;
+    let other = tool.open_other(place).await?;
     if other.location == tool.location {
         return Err(Failure::Usage(format!("{place} is the store of the installation itself")));
     }

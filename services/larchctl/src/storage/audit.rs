@@ -66,8 +66,10 @@ impl VerifyArgs {
             let text = "the secret in the access file verifies the records: add -access.file=FILE";
             return Err(Failure::Usage(text.to_owned()));
         }
-        let report =
-            AuditVerifier::new(&tool.access_file).map_err(Failure::Usage)?.verify(&tool.store).await?;
+        let report = AuditVerifier::new(&tool.access_file)
+            .map_err(|error| Failure::Usage(error.to_string()))?
+            .verify(&tool.store)
+            .await?;
         // A log that was deleted completely must not look intact.
         if report.records == 0 && report.findings.is_empty() {
             return Err(Failure::Command(NO_RECORDS.to_owned()));

@@ -58,12 +58,11 @@ impl StoreCommand {
 
     pub(crate) fn run(self, settings: &[String]) -> Result<(), Failure> {
         let may_create_store = matches!(self, Self::Restore(_));
-        let command = |tool| async move { Ok(Box::pin(self.run_on(&tool)).await) };
-        let opened = match may_create_store {
-            true => with_store(settings, command),
-            false => with_existing_store(settings, command),
-        };
-        opened.map_err(Failure::Usage)?
+        let command = |tool| async move { Box::pin(self.run_on(&tool)).await };
+        match may_create_store {
+            true => with_store(settings, command)?,
+            false => with_existing_store(settings, command)?,
+        }
     }
 
     async fn run_on(self, tool: &Tool) -> Result<(), Failure> {

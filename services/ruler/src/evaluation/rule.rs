@@ -203,7 +203,7 @@ impl<'a> Evaluator<'a> {
             };
             let answer = self.ask(&self.group.program.rules[paused.index], &query, self.now).await;
             pay(&mut paid, answer.as_deref().map_or(0, sample_bytes))?;
-            paused.expansion.answer(query, answer.map_err(|error| error.to_string()));
+            paused.expansion.answer(query, answer.map_err(Box::from));
             run = paused;
             memory = paid;
         }

@@ -12,7 +12,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use larch_runtime::{ClientAuthType, FileWatch, ServerTlsSettings, Stream};
+use larch_runtime::{ClientAuthType, FileWatch, ServerTlsSettings, StartError, Stream};
 use larch_telemetry::{Counter, Spec, Throttle};
 use larch_types::{InvalidSetting, Span, Timestamp, ensure, with_causes};
 use parking_lot::Mutex;
@@ -183,10 +183,9 @@ fn watch_tls(files: &SyslogTlsSettings, job: &Job) -> Result<Option<Arc<Mutex<Ar
     if !files.ca_file.is_empty() {
         settings.client_auth_type = ClientAuthType::RequireAndVerifyClientCert;
     }
-    let load = move || {
-        settings.server_config().map_err(|error| format!("syslog.tls_config: {}", with_causes(&error)))
-    };
-    let current = Arc::new(Mutex::new(load()?));
+    let load =
+        move || settings.server_config().map_err(|error| StartError::caused_by("syslog.tls_config", error));
+    let current = Arc::new(Mutex::new(load().map_err(|error| with_causes(&error))?));
     let shared = Arc::clone(&current);
     let reload = move || load().map(|config| *shared.lock() = config);
     let paths = [&files.cert_file, &files.key_file, &files.ca_file].map(Into::into).to_vec();

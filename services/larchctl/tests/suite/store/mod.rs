@@ -43,7 +43,7 @@ impl Installation {
     }
 
     fn with<F: Future<Output = Result<(), String>>>(&self, write: impl FnOnce(Tool) -> F) {
-        with_store(std::slice::from_ref(&self.config), write).unwrap();
+        with_store(std::slice::from_ref(&self.config), write).unwrap().unwrap();
     }
 
     /// Files below the installation whose path has the text.
