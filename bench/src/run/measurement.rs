@@ -12,7 +12,7 @@ use super::target::{Answer, Target};
 
 /// From best to worst.
 #[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Verdict {
+pub(super) enum Correctness {
     #[default]
     Right,
     /// The peer has answered, but its result cannot be compared.
@@ -33,7 +33,7 @@ pub(super) struct Measurement {
     pub(super) peak_mib: f64,
     /// Requests to the object store in all runs.
     pub(super) requests: f64,
-    pub(super) verdict: Verdict,
+    pub(super) correctness: Correctness,
     pub(super) last_body: Bytes,
 }
 
@@ -42,7 +42,7 @@ impl Measurement {
         Self { system, ..Self::default() }
     }
 
-    /// Checks an answer, and keeps the worst verdict. Only samples in `times` are compared.
+    /// Checks an answer, and keeps the worst result. Only samples in `times` are compared.
     pub(super) fn judge(
         &mut self,
         target: Target,
@@ -51,28 +51,28 @@ impl Measurement {
         times: &RangeInclusive<u64>,
     ) {
         let Case { query, expected } = case;
-        let verdict = match answer.success() {
-            Err(_) if answer.status == 404 && query.kind == Kind::Patterns => Verdict::NotAnswered,
-            Err(error) => Verdict::Wrong(error.to_string()),
+        let correctness = match answer.success() {
+            Err(_) if answer.status == 404 && query.kind == Kind::Patterns => Correctness::NotAnswered,
+            Err(error) => Correctness::Wrong(error.to_string()),
             // The total of the peer says nothing about a part of the times.
-            Ok(_) if target.is_peer && *times.start() > 0 => Verdict::Unchecked,
+            Ok(_) if target.is_peer && *times.start() > 0 => Correctness::Unchecked,
             Ok(body) if target.is_peer => match check_peer(query, expected, body) {
-                Ok(true) => Verdict::Right,
-                Ok(false) => Verdict::Unchecked,
-                Err(error) => Verdict::Differs(error.to_string()),
+                Ok(true) => Correctness::Right,
+                Ok(false) => Correctness::Unchecked,
+                Err(error) => Correctness::Differs(error.to_string()),
             },
             Ok(body) => match check(query, expected, body, times) {
-                Ok(()) => Verdict::Right,
-                Err(error) => Verdict::Wrong(error.to_string()),
+                Ok(()) => Correctness::Right,
+                Err(error) => Correctness::Wrong(error.to_string()),
             },
         };
-        self.verdict = self.verdict.clone().max(verdict);
+        self.correctness = self.correctness.clone().max(correctness);
         self.last_body = answer.body.clone();
     }
 
     /// The median in milliseconds. A failure has no time.
     pub(super) fn median(&self) -> Option<f64> {
-        matches!(self.verdict, Verdict::Right | Verdict::Unchecked | Verdict::Differs(_))
+        matches!(self.correctness, Correctness::Right | Correctness::Unchecked | Correctness::Differs(_))
             .then(|| quantile(self.millis.clone(), 0.5))
     }
 }

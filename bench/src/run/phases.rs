@@ -2,7 +2,7 @@
 
 use super::dataset::{Case, Dataset, Recipe, Workload};
 use super::ingest::IngestCost;
-use super::measurement::{Measurement, Verdict};
+use super::measurement::{Correctness, Measurement};
 use super::options::{Options, Phase};
 use super::plot::{Comparison, Panel};
 use super::progress::Progress;
@@ -194,7 +194,7 @@ impl Benchmark<'_> {
         let peer = self.options.binaries.iter().position(|binary| binary.name == PEER)?;
         let mut comparisons = Vec::new();
         for Timing { case, measurements } in timings {
-            let is_alike = measurements[peer].verdict == Verdict::Right
+            let is_alike = measurements[peer].correctness == Correctness::Right
                 && !matches!(case.query.kind, Kind::Volume | Kind::VolumeRange | Kind::Stats);
             let name = format!("{}{}", case.query.name, if is_alike { "" } else { " *" });
             let [larch, peer] = [&measurements[0], &measurements[peer]].map(Measurement::median);

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use super::measurement::{Measurement, Verdict};
+use super::measurement::{Correctness, Measurement};
 use super::plot::{Panel, draw, figure};
 use crate::Result;
 
@@ -81,13 +81,13 @@ impl Report {
     /// Returns the cell that says whether the answers were right, and counts those that were not.
     pub(super) fn result_cell(&mut self, measurements: &[Measurement]) -> (String, String) {
         let mut remarks = Vec::new();
-        for Measurement { system, verdict, .. } in measurements {
-            match verdict {
-                Verdict::Right => {}
-                Verdict::Unchecked => remarks.push(format!("{system}: not checked")),
-                Verdict::Differs(text) => remarks.push(format!("{system} differs: {text}")),
-                Verdict::NotAnswered => remarks.push(format!("{system}: not answered")),
-                Verdict::Wrong(text) => {
+        for Measurement { system, correctness, .. } in measurements {
+            match correctness {
+                Correctness::Right => {}
+                Correctness::Unchecked => remarks.push(format!("{system}: not checked")),
+                Correctness::Differs(text) => remarks.push(format!("{system} differs: {text}")),
+                Correctness::NotAnswered => remarks.push(format!("{system}: not answered")),
+                Correctness::Wrong(text) => {
                     self.wrong_results += 1;
                     remarks.push(format!("{system} is WRONG: {text}"));
                 }

@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::check::{ALL_TIMES, check_samples, same};
 use super::dataset::Case;
 use super::expected::{Expected, SampleKey, series_name};
-use super::measurement::{Measurement, Verdict};
+use super::measurement::{Correctness, Measurement};
 use super::progress::Progress;
 use super::query::{Filter, Kind, Query};
 use super::report::{Cells, Report, cell, number_cell};
@@ -72,7 +72,7 @@ impl Languages<'_> {
                     let answer = self.larch.ask_sql(statement, self.range)?;
                     sql.millis.push(answer.millis);
                     if let Err(error) = answer.success().and_then(|body| check(case, body)) {
-                        sql.verdict = Verdict::Wrong(error.to_string());
+                        sql.correctness = Correctness::Wrong(error.to_string());
                     }
                 } else {
                     let answer = self.larch.ask(&case.query, self.range)?;

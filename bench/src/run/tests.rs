@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::check::{ALL_TIMES, check};
 use super::dataset::{Case, Dataset, Recipe, Workload};
 use super::expected::Expected;
-use super::measurement::{Measurement, Verdict};
+use super::measurement::{Correctness, Measurement};
 use super::plot::{Comparison, Panel, draw};
 use super::progress::Progress;
 use super::queries::{COLD, OUTSIDE_MEAN, PANELS};
@@ -65,17 +65,17 @@ fn the_phases_name_existing_queries() {
 fn the_summary_names_slower_and_failed_queries() {
     let dataset = generate(Workload::Fleet, 1);
     let mut timings = Vec::new();
-    for (name, millis, verdict) in [
-        ("newest 1000", [40.0, 10.0], Verdict::Right),
-        ("needle: uuid", [4.0, 2.0], Verdict::Right),
-        ("volume by level", [10.0, 640.0], Verdict::Right),
-        ("index stats", [900.0, 1.0], Verdict::Right),
-        ("patterns", [1.0, 900.0], Verdict::NotAnswered),
+    for (name, millis, correctness) in [
+        ("newest 1000", [40.0, 10.0], Correctness::Right),
+        ("needle: uuid", [4.0, 2.0], Correctness::Right),
+        ("volume by level", [10.0, 640.0], Correctness::Right),
+        ("index stats", [900.0, 1.0], Correctness::Right),
+        ("patterns", [1.0, 900.0], Correctness::NotAnswered),
     ] {
         let case = dataset.cases.iter().find(|case| case.query.name == name).unwrap();
         let measure = |millis| Measurement {
             millis: vec![millis],
-            verdict: verdict.clone(),
+            correctness: correctness.clone(),
             ..Measurement::new("peer")
         };
         timings.push(Timing { case, measurements: millis.map(measure).into() });

@@ -16,8 +16,8 @@ use crate::file::{AccessFile, CurrentFile};
 use crate::key::{CredentialId, KEY_PREFIX, KnownKey};
 use crate::login::{KeyLogins, Login};
 use crate::oidc::Provider;
-use crate::password::{Attempt, PasswordChecker};
-use crate::principal::{Identity, KeyLogin, Person, Principal};
+use crate::password::{PasswordAttempt, PasswordChecker};
+use crate::principal::{CallerIdentity, KeyLogin, Person, Principal};
 use crate::stored::{Stored, StoredCredentials};
 
 /// The forwarder of another process sets it.
@@ -41,7 +41,11 @@ pub(crate) struct Authenticator {
 
 impl Authenticator {
     /// Verifies the first credential that a request has: the header `Authorization` or that of Seq, a cookie, or a certificate.
-    pub(crate) async fn identify(&self, head: &Parts, address: Option<IpAddr>) -> Result<Identity, Denial> {
+    pub(crate) async fn identify(
+        &self,
+        head: &Parts,
+        address: Option<IpAddr>,
+    ) -> Result<CallerIdentity, Denial> {
         if let Some(header) = head.headers.get(AUTHORIZATION) {
             if header.len() > MAX_CREDENTIAL_BYTES {
                 return Err(Denial::unauthenticated("the header Authorization is too long"));
@@ -69,7 +73,7 @@ impl Authenticator {
         {
             let file = self.file.load();
             if let Some(name) = names.0.iter().find(|name| file.certificates.contains_key(*name)) {
-                return Ok(Identity::Certificate(name.clone()));
+                return Ok(CallerIdentity::Certificate(name.clone()));
             }
             return Err(Denial::unauthenticated(
                 "no name of the client certificate is in the access file, and the request has no other credential",
@@ -81,23 +85,25 @@ impl Authenticator {
     }
 
     /// The identity in the cookie of either kind of login. The caller checks expiry and revocation.
-    pub(crate) fn read_cookie(&self, headers: &HeaderMap) -> Option<Identity> {
+    pub(crate) fn read_cookie(&self, headers: &HeaderMap) -> Option<CallerIdentity> {
         match self.login.as_ref().and_then(|login| login.read_cookie(headers)) {
-            Some(person) => Some(Identity::Person(Arc::new(person))),
-            None => self.key_logins.read_cookie(headers).map(|login| Identity::Browser(Arc::new(login))),
+            Some(person) => Some(CallerIdentity::Person(Arc::new(person))),
+            None => {
+                self.key_logins.read_cookie(headers).map(|login| CallerIdentity::Browser(Arc::new(login)))
+            }
         }
     }
 
-    async fn identify_bearer(&self, token: &str) -> Result<Identity, Denial> {
+    async fn identify_bearer(&self, token: &str) -> Result<CallerIdentity, Denial> {
         match &self.provider {
             Some(provider) if !token.starts_with(KEY_PREFIX) => {
-                Ok(Identity::Person(provider.verify(token).await?))
+                Ok(CallerIdentity::Person(provider.verify(token).await?))
             }
             _ => self.identify_key(token).await,
         }
     }
 
-    async fn identify_basic(&self, encoded: &str, address: Option<IpAddr>) -> Result<Identity, Denial> {
+    async fn identify_basic(&self, encoded: &str, address: Option<IpAddr>) -> Result<CallerIdentity, Denial> {
         let text =
             BASE64.decode(encoded).ok().and_then(|bytes| String::from_utf8(bytes).ok()).unwrap_or_default();
         let (name, password) = text.split_once(':').unwrap_or_default();
@@ -110,16 +116,16 @@ impl Authenticator {
         if let Some(checked) = user.or(file.users.values().next())
             && self
                 .passwords
-                .matches(&checked.password, &Attempt { address, name, password }, user.is_some())
+                .matches(&checked.password, &PasswordAttempt { address, name, password }, user.is_some())
                 .await?
         {
-            return Ok(Identity::User(name.to_owned()));
+            return Ok(CallerIdentity::User(name.to_owned()));
         }
         Err(Denial::unauthenticated("the password is neither a key nor that of this user"))
     }
 
     /// An unknown id and a wrong secret get the same answer.
-    async fn identify_key(&self, text: &str) -> Result<Identity, Denial> {
+    async fn identify_key(&self, text: &str) -> Result<CallerIdentity, Denial> {
         let Some(id) = CredentialId::of_key(text) else {
             return Err(Denial::unauthenticated(
                 "the token is no key: keys look like larch_<16 digits>_<64 digits>",
@@ -129,13 +135,17 @@ impl Authenticator {
             self.stored.load(Stored::Key(id)).await?;
         }
         let key = self.file.load().keys.get(&id).cloned().or_else(|| self.stored.key(id));
-        if key.is_some_and(|key| key.matches(text)) { Ok(Identity::Key(id)) } else { Err(invalid_key()) }
+        if key.is_some_and(|key| key.matches(text)) {
+            Ok(CallerIdentity::Key(id))
+        } else {
+            Err(invalid_key())
+        }
     }
 
     /// Like [`Self::resolve`], but first asks the store if this process knows too little.
-    pub(crate) async fn load(&self, identity: Identity, is_push: bool) -> Result<Principal, Denial> {
+    pub(crate) async fn load(&self, identity: CallerIdentity, is_push: bool) -> Result<Principal, Denial> {
         let file = self.file.load_full();
-        if let Identity::Browser(login) = &identity
+        if let CallerIdentity::Browser(login) = &identity
             && let Some(key) = stored_as(&login.holder, &file)
         {
             self.stored.load(key).await?;
@@ -147,29 +157,31 @@ impl Authenticator {
     }
 
     /// The current grants of an identity. Fails if it is no longer valid.
-    pub(crate) fn resolve(&self, identity: Identity, is_push: bool) -> Result<Principal, Denial> {
+    pub(crate) fn resolve(&self, identity: CallerIdentity, is_push: bool) -> Result<Principal, Denial> {
         let file = self.file.load();
         if is_denied(&identity, &file) {
             return Err(Denial::unauthenticated("the access file denies this credential"));
         }
         let removed = || Denial::unauthenticated("the credential is no longer in the access file");
         let (name, grants, hash) = match &identity {
-            Identity::Key(id) => {
+            CallerIdentity::Key(id) => {
                 let key =
                     file.keys.get(id).cloned().or_else(|| self.stored.key(*id)).ok_or_else(invalid_key)?;
                 return self.check(principal_of_key(&key), &file, is_push);
             }
-            Identity::Person(person) => {
+            CallerIdentity::Person(person) => {
                 return self.check(self.principal_of_person(person, &file), &file, is_push);
             }
-            Identity::Browser(login) => {
+            CallerIdentity::Browser(login) => {
                 return self.check(self.principal_of_browser(login, is_push)?, &file, is_push);
             }
-            Identity::User(name) => {
+            CallerIdentity::User(name) => {
                 let user = file.users.get(name).ok_or_else(removed)?;
                 (name, &user.grants, Some(Arc::clone(&user.password.text)))
             }
-            Identity::Certificate(name) => (name, file.certificates.get(name).ok_or_else(removed)?, None),
+            CallerIdentity::Certificate(name) => {
+                (name, file.certificates.get(name).ok_or_else(removed)?, None)
+            }
         };
         let name = name.clone();
         let grants = Arc::clone(grants);
@@ -178,7 +190,7 @@ impl Authenticator {
 
     fn principal_of_person(&self, person: &Arc<Person>, file: &AccessFile) -> Principal {
         Principal {
-            identity: Identity::Person(Arc::clone(person)),
+            identity: CallerIdentity::Person(Arc::clone(person)),
             name: person.name.clone(),
             hash: None,
             expires: Some(Timestamp::from_secs(person.expires)),
@@ -194,7 +206,7 @@ impl Authenticator {
             return Err(Denial::unauthenticated("the login has ended; log in again"));
         }
         let expires = Some(holder.expires.map_or(end, |expiry| expiry.min(end)));
-        Ok(Principal { identity: Identity::Browser(Arc::clone(login)), expires, ..holder })
+        Ok(Principal { identity: CallerIdentity::Browser(Arc::clone(login)), expires, ..holder })
     }
 
     /// Checks expiry and revocation.
@@ -221,7 +233,7 @@ fn key_of_elasticsearch(value: &str) -> String {
 fn principal_of_key(key: &KnownKey) -> Principal {
     let record = &key.record;
     Principal {
-        identity: Identity::Key(key.id),
+        identity: CallerIdentity::Key(key.id),
         name: if record.name.is_empty() { &record.id } else { &record.name }.clone(),
         hash: Some(record.sha256.as_str().into()),
         expires: key.expires,
@@ -231,14 +243,14 @@ fn principal_of_key(key: &KnownKey) -> Principal {
 }
 
 /// `None` if the store has no say about this identity.
-fn stored_as(identity: &Identity, file: &AccessFile) -> Option<Stored> {
+fn stored_as(identity: &CallerIdentity, file: &AccessFile) -> Option<Stored> {
     match identity {
-        Identity::Key(id) if !file.keys.contains_key(id) => Some(Stored::Key(*id)),
+        CallerIdentity::Key(id) if !file.keys.contains_key(id) => Some(Stored::Key(*id)),
         _ => identity.login().map(|(id, _)| Stored::Login(id)),
     }
 }
 
-fn is_denied(identity: &Identity, file: &AccessFile) -> bool {
+fn is_denied(identity: &CallerIdentity, file: &AccessFile) -> bool {
     if file.denied.is_empty() {
         return false;
     }

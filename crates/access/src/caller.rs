@@ -17,7 +17,7 @@ use crate::api::ACCESS_IS_OFF;
 use crate::grant::{AccessRole, GrantText, GrantedTenants, tenants_with};
 use crate::guard::{Gatekeeper, refusal};
 use crate::login::Logout;
-use crate::principal::{Identity, Principal};
+use crate::principal::{CallerIdentity, Principal};
 use crate::tenant_list::{SharedListing, TenantList, find_tenants};
 
 pub(crate) struct CallerApi {
@@ -72,13 +72,13 @@ async fn describe(keeper: &Gatekeeper, caller: &Principal) -> Value {
     });
     match caller.identity.holder() {
         // Scanned bytes depend on hidden streams.
-        Identity::Key(id)
+        CallerIdentity::Key(id)
             if caller.daily_scanned_bytes.is_some()
                 && grants.iter().all(|grant| grant.selectors.is_empty()) =>
         {
             answer["scanned_bytes_today"] = keeper.budgets.account(*id).await.scanned().into();
         }
-        Identity::Person(person) => answer["groups"] = json!(person.groups),
+        CallerIdentity::Person(person) => answer["groups"] = json!(person.groups),
         _ => {}
     }
     answer

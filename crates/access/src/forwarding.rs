@@ -15,7 +15,7 @@ use larch_types::Timestamp;
 use ring::hmac;
 
 use crate::file::CurrentFile;
-use crate::principal::Identity;
+use crate::principal::CallerIdentity;
 use crate::secrets::{Purpose, Secrets};
 
 pub(crate) const IDENTITY: HeaderName = HeaderName::from_static("x-larch-identity");
@@ -26,7 +26,7 @@ const VALID_MILLIS: i64 = 120_000;
 /// Extension of an authenticated request. The signature is made only if the request is forwarded.
 #[derive(Clone)]
 pub(crate) struct Voucher {
-    pub(crate) identity: Identity,
+    pub(crate) identity: CallerIdentity,
     pub(crate) file: CurrentFile,
     pub(crate) time: Timestamp,
 }
@@ -46,7 +46,7 @@ pub fn vouch(head: &mut Parts) -> bool {
 }
 
 /// Removes the header, and returns its identity if another process has signed it for this request.
-pub(crate) fn take_identity(head: &mut Parts, secrets: &Secrets, now: Timestamp) -> Option<Identity> {
+pub(crate) fn take_identity(head: &mut Parts, secrets: &Secrets, now: Timestamp) -> Option<CallerIdentity> {
     let header = head.headers.remove(IDENTITY)?;
     let (payload, signature) = header.to_str().ok()?.split_once('.')?;
     let text = signed_text(head, payload);
@@ -57,7 +57,8 @@ pub(crate) fn take_identity(head: &mut Parts, secrets: &Secrets, now: Timestamp)
     if !secrets.accepted_keys(Purpose::Forwarding).iter().any(verifies) {
         return None;
     }
-    let (expiry, identity): (i64, Identity) = serde_json::from_slice(&BASE64.decode(payload).ok()?).ok()?;
+    let (expiry, identity): (i64, CallerIdentity) =
+        serde_json::from_slice(&BASE64.decode(payload).ok()?).ok()?;
     (now.millis() <= expiry).then_some(identity)
 }
 
@@ -85,7 +86,7 @@ mod tests {
 
     #[test]
     fn a_signature_is_valid_for_one_request_and_a_short_time() {
-        let identity = Identity::User("grafana".to_owned());
+        let identity = CallerIdentity::User("grafana".to_owned());
         let time = Timestamp::from_secs(1000);
         let mut sent = head("GET", "/loki/api/v1/delete?a=b");
         assert!(!vouch(&mut sent));

@@ -21,7 +21,7 @@ use crate::authenticate::Authenticator;
 use crate::budget::{Account, Budgets};
 use crate::forwarding::{Voucher, take_identity};
 use crate::grant::{AccessRole, GrantedTenants, policy_of, tenants_with};
-use crate::principal::{Identity, Principal};
+use crate::principal::{CallerIdentity, Principal};
 use crate::routes::{Effect, GRPC_ROUTES, Need, requirement, scans};
 
 /// Decides about each request while access control is on.
@@ -126,7 +126,7 @@ impl Gatekeeper {
     async fn authenticate(
         &self,
         head: &Parts,
-        forwarded: Option<Identity>,
+        forwarded: Option<CallerIdentity>,
         is_push: bool,
     ) -> Result<Principal, Denial> {
         let identity = match forwarded {
@@ -178,7 +178,8 @@ impl Gatekeeper {
                 }
             }
         }
-        if let (Identity::Key(id), Some(limit)) = (principal.identity.holder(), principal.daily_scanned_bytes)
+        if let (CallerIdentity::Key(id), Some(limit)) =
+            (principal.identity.holder(), principal.daily_scanned_bytes)
             && need == Need::Tenant(AccessRole::Read)
             && scans(route)
         {
@@ -294,8 +295,8 @@ impl Authority for CallerAuthority {
     fn credential_name(&self) -> String {
         let Principal { identity, name, .. } = &*self.principal;
         match identity.holder() {
-            Identity::User(name) => format!("user:{name}"),
-            Identity::Certificate(name) => format!("certificate:{name}"),
+            CallerIdentity::User(name) => format!("user:{name}"),
+            CallerIdentity::Certificate(name) => format!("certificate:{name}"),
             // Several keys or people can have one name.
             _ => format!("{name} ({})", identity.id()),
         }
@@ -321,9 +322,11 @@ fn check_cookie(principal: &Principal, method: &Method, effect: Effect) -> Resul
 fn check_public_key(principal: &Principal) -> Result<(), Denial> {
     let mut roles = principal.grants.iter().flat_map(|grant| &grant.text.roles);
     match roles.find(|role| **role != AccessRole::Write) {
-        Some(role) if matches!(principal.identity, Identity::Key(_)) => Err(Denial::forbidden(format!(
-            "the key of a page is public, and this one has the role {role}: revoke it, and use one with only write"
-        ))),
+        Some(role) if matches!(principal.identity, CallerIdentity::Key(_)) => {
+            Err(Denial::forbidden(format!(
+                "the key of a page is public, and this one has the role {role}: revoke it, and use one with only write"
+            )))
+        }
         _ => Ok(()),
     }
 }

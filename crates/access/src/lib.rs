@@ -1,7 +1,7 @@
 //! Access control: one layer in front of all routes that finds out who calls, and whether they may.
 //!
 //! ```text
-//! request --credential--> Identity --access file, stored keys--> Principal --role of the route--> Authority
+//! request --credential--> CallerIdentity --access file, stored keys--> Principal --role of the route--> Authority
 //! ```
 //!
 //! Handlers get the result through `larch_api::Tenancy`, and apply its label policy themselves. Without an access file,

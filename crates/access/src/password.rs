@@ -32,7 +32,7 @@ pub(crate) struct Password {
 }
 
 /// A name and a password, as a client has sent them.
-pub(crate) struct Attempt<'a> {
+pub(crate) struct PasswordAttempt<'a> {
     pub(crate) address: Option<IpAddr>,
     pub(crate) name: &'a str,
     pub(crate) password: &'a str,
@@ -85,7 +85,7 @@ impl PasswordChecker {
     pub(crate) async fn matches(
         &self,
         password: &Arc<Password>,
-        attempt: &Attempt<'_>,
+        attempt: &PasswordAttempt<'_>,
         is_own: bool,
     ) -> Result<bool, Denial> {
         let digest = sha256_hex(attempt.password);
@@ -167,8 +167,11 @@ mod tests {
             let password =
                 Arc::new(Password::new(&hash_password("right", &world.env.random).unwrap()).unwrap());
             let checker = PasswordChecker::new(world.env.clone());
-            let from =
-                |address: &str, password| Attempt { address: address.parse().ok(), name: "ali", password };
+            let from = |address: &str, password| PasswordAttempt {
+                address: address.parse().ok(),
+                name: "ali",
+                password,
+            };
             assert_eq!(checker.matches(&password, &from("10.0.0.1", "right"), true).await, Ok(true));
             assert_eq!(checker.matches(&password, &from("10.0.0.1", "right"), false).await, Ok(false));
 

@@ -10,7 +10,7 @@ use crate::key::{CredentialId, sha256_hex};
 
 /// The result of verifying a credential. It has no grants, so it may be cached, forwarded and kept in a cookie.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub(crate) enum Identity {
+pub(crate) enum CallerIdentity {
     Key(CredentialId),
     /// A user of the access file, by name.
     User(String),
@@ -25,7 +25,7 @@ pub(crate) enum Identity {
 pub(crate) struct KeyLogin {
     pub(crate) id: CredentialId,
     /// The key or the user.
-    pub(crate) holder: Identity,
+    pub(crate) holder: CallerIdentity,
     /// The holder's [`Principal::fingerprint`] at the login.
     pub(crate) fingerprint: String,
     /// Unix time in seconds.
@@ -51,7 +51,7 @@ pub(crate) struct Person {
 /// An identity with its current grants.
 #[derive(Debug, Clone)]
 pub(crate) struct Principal {
-    pub(crate) identity: Identity,
+    pub(crate) identity: CallerIdentity,
     pub(crate) name: String,
     /// The hash of its key or password. Tails end when that is replaced.
     pub(crate) hash: Option<Arc<str>>,
@@ -76,7 +76,7 @@ impl Principal {
     }
 }
 
-impl Identity {
+impl CallerIdentity {
     /// The identity whose grants and budget apply.
     pub(crate) fn holder(&self) -> &Self {
         if let Self::Browser(login) = self { &login.holder } else { self }

@@ -40,14 +40,14 @@ struct DecodedRows<'l> {
     lengths: Option<&'l [u32]>,
     metadata: RowsMetadata<'l>,
     /// The contested rows, sorted by index.
-    identities: &'l [RowIdentity],
+    identities: &'l [ContestedRow],
     /// Only if there are contested rows.
     stamps: Option<&'l Stamps>,
 }
 
 /// A contested row: one that another source may have too.
 #[derive(Clone, Copy)]
-struct RowIdentity {
+struct ContestedRow {
     /// Index in the list of rows.
     index: usize,
     identity: Identity,
@@ -90,7 +90,7 @@ impl<'a> ChunkReader<'a> {
         spans: &[RowSpan],
         rows: &[u32],
         decoder: &mut Decoder,
-    ) -> Result<Vec<RowIdentity>, ReadFailure> {
+    ) -> Result<Vec<ContestedRow>, ReadFailure> {
         // Index in `rows` and stream of each contested row.
         let mut contested_rows: Vec<(usize, usize)> = Vec::new();
         for SpanRows { span, indexes } in split_by_span(spans, rows) {
@@ -112,14 +112,14 @@ impl<'a> ChunkReader<'a> {
             let stream = &self.rows.streams[stream].stream;
             let time = Timestamp::from_nanos(self.times[numbers[place] as usize]);
             let row = input_row(stream, time, lines.get(place), metadata.pairs(place), None);
-            identities.push(RowIdentity { index, identity: row.identity() });
+            identities.push(ContestedRow { index, identity: row.identity() });
         }
         Ok(identities)
     }
 
     /// Removes rows that another source has already counted. Ranges that keep samples remove copies in
     /// `finish`.
-    fn remove_copies(&self, rows: Vec<u32>, identities: &[RowIdentity]) -> Result<Vec<u32>, ReadFailure> {
+    fn remove_copies(&self, rows: Vec<u32>, identities: &[ContestedRow]) -> Result<Vec<u32>, ReadFailure> {
         if identities.is_empty() || self.plan.accumulation.keeps_samples() {
             return Ok(rows);
         }
@@ -155,7 +155,7 @@ impl<'a> ChunkReader<'a> {
         &self,
         spans: &[RowSpan],
         rows: &[u32],
-        identities: &[RowIdentity],
+        identities: &[ContestedRow],
         decoder: &mut Decoder,
         out: &mut RangeAccumulator,
     ) -> Result<(), ReadFailure> {
@@ -169,11 +169,11 @@ impl<'a> ChunkReader<'a> {
         if failed.is_empty() || !self.plan.expects_errors {
             return Ok(());
         }
-        let new_index = |row: &RowIdentity| {
+        let new_index = |row: &ContestedRow| {
             let index = failed.binary_search(&row.index).ok()?;
-            Some(RowIdentity { index, identity: row.identity })
+            Some(ContestedRow { index, identity: row.identity })
         };
-        let identities: Vec<RowIdentity> = identities.iter().filter_map(new_index).collect();
+        let identities: Vec<ContestedRow> = identities.iter().filter_map(new_index).collect();
         let rows: Vec<u32> = failed.iter().map(|index| rows[*index]).collect();
         let columns = MetadataUse::ALL.decode(self.chunk, Some(&rows), decoder)?;
         self.sample(spans, &self.decode(&rows, &identities, &columns, decoder)?, false, out)?;
@@ -183,7 +183,7 @@ impl<'a> ChunkReader<'a> {
     fn decode<'l>(
         &'l self,
         rows: &'l [u32],
-        identities: &'l [RowIdentity],
+        identities: &'l [ContestedRow],
         columns: &'l ChunkMetadata<'l>,
         decoder: &mut Decoder,
     ) -> Result<DecodedRows<'l>, ReadFailure> {

@@ -7,7 +7,7 @@ use larch_types::{Labels, Timestamp};
 use serde::de::IgnoredAny;
 use serde_json::json;
 
-use crate::{ChangedRow, IncomingRow, IngestRules, RuleRun, RuleSet, Verdict};
+use crate::{ChangedRow, IncomingRow, IngestRules, RowAction, RuleRun, RuleSet};
 
 const SECRET: &str = "planted-9f4c1e7b";
 
@@ -48,7 +48,7 @@ fn redact(line: &[u8]) -> Option<Vec<u8>> {
     let stream = run.stream(&labels, RuleSet::default())?;
     let row = IncomingRow { timestamp: Timestamp::EPOCH, line, metadata: &[(line, line)] };
     match run.row(&stream, row).ok()? {
-        Verdict::Change(ChangedRow { line: Some(changed), .. }) => Some(changed),
+        RowAction::Change(ChangedRow { line: Some(changed), .. }) => Some(changed),
         _ => Some(line.to_vec()),
     }
 }

@@ -26,5 +26,5 @@ pub use fuzz::fuzz_redact;
 pub use mask::without_tags;
 pub use rule_set::RuleSet;
 pub use rules::IngestRules;
-pub use run::{ChangedLabels, ChangedRow, RuleCount, RuleRun, SelectedStream, Verdict};
+pub use run::{ChangedLabels, ChangedRow, RowAction, RuleCount, RuleRun, SelectedStream};
 pub use selector::IncomingRow;

@@ -54,7 +54,7 @@ pub struct SelectedStream<'s> {
 }
 
 #[derive(Debug, PartialEq, Eq)]
-pub enum Verdict {
+pub enum RowAction {
     Keep,
     Drop { rule: usize },
     Change(ChangedRow),
@@ -140,7 +140,7 @@ impl<'r> RuleRun<'r> {
         })
     }
 
-    pub fn row(&mut self, stream: &SelectedStream<'_>, row: IncomingRow<'_>) -> Result<Verdict, RuleError> {
+    pub fn row(&mut self, stream: &SelectedStream<'_>, row: IncomingRow<'_>) -> Result<RowAction, RuleError> {
         let all = self.rules;
         let pairs = row.metadata.iter().map(|(name, value)| name.len() + value.len());
         let bytes = row.line.len() + pairs.sum::<usize>();
@@ -150,12 +150,12 @@ impl<'r> RuleRun<'r> {
             possible |= all.gate.pass((stream.rules & all.with_label_literals) - possible, value);
         }
         if (possible | stream.relabelled_by).is_empty() {
-            return Ok(Verdict::Keep);
+            return Ok(RowAction::Keep);
         }
         for rule in (possible & all.dropping).places() {
             if self.selects(rule, stream.labels, row)? && !self.is_sampled(rule, stream.labels, row)? {
                 self.count(RuleSet::of(rule), bytes);
-                return Ok(Verdict::Drop { rule });
+                return Ok(RowAction::Drop { rule });
             }
         }
         let mut hiding = possible & all.hiding;
@@ -166,7 +166,7 @@ impl<'r> RuleRun<'r> {
         }
         let changed = if hiding.is_empty() { ChangedRow::default() } else { self.hide_row(row, hiding)? };
         self.count(changed.by | stream.relabelled_by, bytes);
-        Ok(if changed.by.is_empty() { Verdict::Keep } else { Verdict::Change(changed) })
+        Ok(if changed.by.is_empty() { RowAction::Keep } else { RowAction::Change(changed) })
     }
 
     fn selects(&mut self, rule: usize, labels: &Labels, row: IncomingRow<'_>) -> Result<bool, RuleError> {

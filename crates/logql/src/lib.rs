@@ -72,12 +72,13 @@ pub use discover::{
 };
 pub use error::{MAX_QUERY_BYTES, ParseError, SemanticError};
 pub use eval::{
-    Direction, EntryLabels, EvalError, EvalLimits, Identity, InputRow, LabelSet, LivePipeline, LogEvaluation,
-    LogParams, LogRow, MetricAnswer, MetricEvaluation, MetricProgram, OrderedRow, Origin, Point, RangeQuery,
-    Sample, SampleWindow, Sampler, Series, SeriesLabels, Steps, evaluate_window, quantile_of,
+    EntryLabels, EvalError, EvalLimits, Identity, InputRow, LabelSet, LivePipeline, LogEvaluation, LogParams,
+    LogRow, MetricAnswer, MetricEvaluation, MetricProgram, OrderedRow, Origin, Point, RangeQuery, Sample,
+    SampleWindow, Sampler, Series, SeriesLabels, Steps, evaluate_window, quantile_of,
 };
 pub use fields::{FieldParser, FieldPlan, NeededLabel, ParserKind, Verdict};
 pub use fuzz::fuzz_parse;
+pub use larch_types::Direction;
 pub use order::{front_filters, run_order};
 pub use parse::{
     parse, parse_any_log, parse_any_selector, parse_log, parse_metric, parse_selector, parse_selectors,

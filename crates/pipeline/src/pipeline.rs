@@ -135,7 +135,7 @@ impl Builder<'_> {
             "structured_metadata" | "non_indexed_labels" => Step::new(name, stages::SetMetadata::new(keys)?),
             "labeldrop" => Step::new(name, stages::DropLabels::new(keys)?),
             "labelallow" => Step::new(name, stages::AllowLabels::new(keys)?),
-            "tenant" => Step::new(name, stages::Tenant::new(keys)?),
+            "tenant" => Step::new(name, stages::TenantStage::new(keys)?),
             "drop" => Step::new(name, stages::DropLines::new(keys, counters)?),
             "sampling" => Step::new(name, stages::Sampling::new(keys, counters)?),
             "limit" => Step::new(name, stages::Limit::new(keys, counters)?),

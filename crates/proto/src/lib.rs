@@ -67,7 +67,8 @@ pub use histogram::{
     CountedLabels, HistogramBatch, HistogramCell, HistogramGap, HistogramSource, LevelCount,
 };
 pub use labels::{LabelsQuery, TextBatch};
-pub use matching::{AccessPolicy, Direction, LabelNeedle, Needle, NeedleGroup, Selection, Selector};
+pub use larch_types::Direction;
+pub use matching::{AccessPolicy, LabelNeedle, Needle, NeedleGroup, Selection, Selector};
 pub use node::{FlushRequest, FlushResponse, StateRequest, StateResponse};
 pub use numbers::{PieceId, RingDigest, WalPosition};
 pub use overview::OverviewRequest;

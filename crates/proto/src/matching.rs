@@ -1,7 +1,7 @@
 //! Selection of streams, time range and lines.
 
 use bytes::Bytes;
-use larch_types::{MatchOp, Matcher, StreamShard, Timestamp};
+use larch_types::{Direction, MatchOp, Matcher, StreamShard, Timestamp};
 
 use crate::check::{list, missing, to_list};
 use crate::{InvalidMessage, wire};
@@ -47,14 +47,6 @@ pub struct Selection {
     /// Exclusive.
     pub end: Timestamp,
     pub shard: Option<StreamShard>,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub enum Direction {
-    /// Oldest first.
-    Forward,
-    /// Newest first.
-    Backward,
 }
 
 /// Text that a line must contain.

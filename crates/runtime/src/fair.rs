@@ -1,6 +1,6 @@
 //! A semaphore that is fair between tenants.
 //!
-//! Each tenant waits in a lane of its own, and only the first of each lane competes for a permit. A tenant may hold only
+//! Each tenant waits in a queue of its own, and only the first of each queue competes for a permit. A tenant may hold only
 //! as many permits as remain free: one tenant gets 32 of 64, and the next still finds 16.
 
 use std::collections::BTreeMap;
@@ -15,13 +15,13 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 pub struct FairQueue {
     permits: Arc<Semaphore>,
     per_tenant: usize,
-    lanes: Mutex<BTreeMap<TenantId, Weak<Lane>>>,
+    tenants: Mutex<BTreeMap<TenantId, Weak<TenantWaiters>>>,
     /// Signals each released permit, because it may make room for any tenant.
     released: watch::Sender<()>,
 }
 
 #[derive(Debug)]
-struct Lane {
+struct TenantWaiters {
     first: tokio::sync::Mutex<()>,
     /// Number of permits of the tenant.
     held: AtomicUsize,
@@ -31,7 +31,7 @@ struct Lane {
 #[derive(Debug)]
 pub struct Turn {
     permit: Option<OwnedSemaphorePermit>,
-    lane: Arc<Lane>,
+    waiters: Arc<TenantWaiters>,
     released: watch::Sender<()>,
 }
 
@@ -40,7 +40,7 @@ impl FairQueue {
         Self {
             permits: Arc::new(Semaphore::new(permits)),
             per_tenant,
-            lanes: Mutex::default(),
+            tenants: Mutex::default(),
             released: watch::Sender::new(()),
         }
     }
@@ -48,36 +48,37 @@ impl FairQueue {
     /// # Cancel safety
     /// Dropping the future leaves the queue.
     pub async fn turn(&self, tenant: &TenantId) -> Turn {
-        let lane = self.lane(tenant);
-        let _first = lane.first.lock().await;
+        let waiters = self.waiters_of(tenant);
+        let _first = waiters.first.lock().await;
         let has_room = |(): &()| {
-            let held = lane.held.load(Ordering::SeqCst);
+            let held = waiters.held.load(Ordering::SeqCst);
             held == 0 || held < self.per_tenant.min(self.permits.available_permits())
         };
         // Neither can fail: the queue has the sender, and nobody closes the semaphore.
         drop(self.released.subscribe().wait_for(has_room).await);
         let permit = Arc::clone(&self.permits).acquire_owned().await.ok();
-        lane.held.fetch_add(1, Ordering::SeqCst);
-        Turn { permit, lane: Arc::clone(&lane), released: self.released.clone() }
+        waiters.held.fetch_add(1, Ordering::SeqCst);
+        Turn { permit, waiters: Arc::clone(&waiters), released: self.released.clone() }
     }
 
-    fn lane(&self, tenant: &TenantId) -> Arc<Lane> {
-        let mut lanes = self.lanes.lock();
-        if let Some(lane) = lanes.get(tenant).and_then(Weak::upgrade) {
-            return lane;
+    fn waiters_of(&self, tenant: &TenantId) -> Arc<TenantWaiters> {
+        let mut tenants = self.tenants.lock();
+        if let Some(waiters) = tenants.get(tenant).and_then(Weak::upgrade) {
+            return waiters;
         }
-        lanes.retain(|_, lane| lane.strong_count() > 0);
-        let lane = Arc::new(Lane { first: tokio::sync::Mutex::new(()), held: AtomicUsize::new(0) });
-        lanes.insert(tenant.clone(), Arc::downgrade(&lane));
-        lane
+        tenants.retain(|_, waiters| waiters.strong_count() > 0);
+        let waiters =
+            Arc::new(TenantWaiters { first: tokio::sync::Mutex::new(()), held: AtomicUsize::new(0) });
+        tenants.insert(tenant.clone(), Arc::downgrade(&waiters));
+        waiters
     }
 }
 
 impl Drop for Turn {
     fn drop(&mut self) {
-        // First, so that the next of the lane sees the permit as free.
+        // First, so that the next waiter of the tenant sees the permit as free.
         drop(self.permit.take());
-        self.lane.held.fetch_sub(1, Ordering::SeqCst);
+        self.waiters.held.fetch_sub(1, Ordering::SeqCst);
         self.released.send_replace(());
     }
 }

@@ -53,7 +53,7 @@ pub use process::{Budgets, Module, ModuleState, NotReady, Process, StartError, S
 pub use random::Random;
 pub use read_threads::ReadThreads;
 pub use reload::FileWatch;
-pub use scope::{Failure, LateTasks, Scope};
+pub use scope::{LateTasks, Scope, TaskFailure};
 
 pub use server::{
     AdminPages, BodyError, BoundedBody, BuildDetails, ExtraPort, Guard, MemberTrust, Routes, SECRET_HEADERS,

@@ -25,7 +25,7 @@ use crate::pause::Pause;
 pub struct Scope {
     token: CancellationToken,
     tasks: Arc<Tasks>,
-    failure: Arc<watch::Sender<Option<Failure>>>,
+    failure: Arc<watch::Sender<Option<TaskFailure>>>,
     /// Set by [`Scope::ask_for_end`].
     end: Arc<watch::Sender<bool>>,
     pause: Option<Pause>,
@@ -34,7 +34,7 @@ pub struct Scope {
 /// The panic or fatal error of a task.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("task {task} failed: {message}")]
-pub struct Failure {
+pub struct TaskFailure {
     pub task: &'static str,
     pub message: String,
 }
@@ -97,7 +97,7 @@ impl Scope {
         let task = async move {
             let _guard = guard;
             if let Err(panic) = AssertUnwindSafe(future).catch_unwind().await {
-                let failed = Failure { task: name, message: panic_message(&*panic) };
+                let failed = TaskFailure { task: name, message: panic_message(&*panic) };
                 error!(task = name, error = %failed.message, "task panicked");
                 failure.send_if_modified(|first| first.is_none().then(|| *first = Some(failed)).is_some());
             }
@@ -139,7 +139,7 @@ impl Scope {
     }
 
     /// Resolves with the first panic in this scope or a related one.
-    pub async fn failed(&self) -> Failure {
+    pub async fn failed(&self) -> TaskFailure {
         let mut changes = self.failure.subscribe();
         loop {
             if let Some(failure) = changes.borrow_and_update().clone() {
@@ -155,7 +155,7 @@ impl Scope {
     /// Shuts the process down with an error, as a panic does.
     pub fn fail(&self, task: &'static str, message: String) {
         self.failure.send_modify(|first| {
-            first.get_or_insert(Failure { task, message });
+            first.get_or_insert(TaskFailure { task, message });
         });
     }
 
@@ -300,7 +300,7 @@ mod tests {
         scope.cancel();
         child.cancelled().await;
         child.spawn("clumsy", async { panic!("dropped {}", "it") });
-        assert_eq!(scope.failed().await, Failure { task: "clumsy", message: "dropped it".to_owned() });
+        assert_eq!(scope.failed().await, TaskFailure { task: "clumsy", message: "dropped it".to_owned() });
     }
 
     #[tokio::test(start_paused = true)]

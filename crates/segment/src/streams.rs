@@ -38,7 +38,7 @@ impl StreamRank {
 pub(crate) struct StreamTable {
     ids: Vec<StreamId>,
     places: HashIndex,
-    symbols: Symbols,
+    symbols: SymbolInterner,
     /// Name and value symbols of all streams, concatenated.
     labels: Vec<(u32, u32)>,
     /// End of each stream's labels in `labels`.
@@ -75,7 +75,7 @@ impl SymbolSet {
 
 /// String interner. The index of a text is its symbol.
 #[derive(Debug, Clone, Default)]
-struct Symbols {
+struct SymbolInterner {
     texts: String,
     ends: Vec<usize>,
     numbers: HashIndex,
@@ -233,7 +233,7 @@ const fn hash_of(id: StreamId) -> u64 {
     id.as_u128() as u64
 }
 
-impl Symbols {
+impl SymbolInterner {
     fn len(&self) -> usize {
         self.ends.len()
     }

@@ -99,6 +99,6 @@ pub use settings::{
     SchemaSettings, SignatureVersion, SseSettings, StorageSettings,
 };
 pub use store::{
-    ListPage, ListedObject, ObjectInfo, RetryPolicy, Source, Store, StoreOptions, Tail, TenantSse,
+    ListPage, ListedObject, ObjectInfo, ObjectTail, RetryPolicy, Source, Store, StoreOptions, TenantSse,
 };
 pub use write_version::WriteVersion;

@@ -3,7 +3,7 @@
 use crate::ast::{ErrorSource, Operand, OperandKind, operand_text};
 use crate::budget::BYTES_PER_STEP;
 use crate::exec::{Exec, ExecError};
-use crate::functions::{Call, CallError, Function, Type};
+use crate::functions::{Call, Function, FunctionError, Type};
 use crate::value::Value;
 
 impl<'a> Exec<'a, '_> {
@@ -53,8 +53,8 @@ impl<'a> Exec<'a, '_> {
                 self.set_error_source(node);
                 let named = |text: String| format!("error calling {}: {text}", function.name);
                 match error {
-                    CallError::Invalid(text) => self.error(named(text)),
-                    CallError::Limit(text) => self.limit_error(named(text)),
+                    FunctionError::Invalid(text) => self.error(named(text)),
+                    FunctionError::Limit(text) => self.limit_error(named(text)),
                 }
             }
         }

@@ -16,12 +16,12 @@ pub struct InputUsage {
 
 /// Whether `.` and `$` stand for the input fields here, and not for a value taken from them.
 #[derive(Debug, Clone, Copy)]
-struct Scope {
+struct RootBindings {
     dot_is_root: bool,
     dollar_is_root: bool,
 }
 
-const ROOT: Scope = Scope { dot_is_root: true, dollar_is_root: true };
+const ROOT: RootBindings = RootBindings { dot_is_root: true, dollar_is_root: true };
 
 pub(crate) fn analyze(trees: &Trees) -> InputUsage {
     let mut inspector = Inspector::default();
@@ -54,14 +54,14 @@ impl<'a> Inspector<'a> {
         }
     }
 
-    fn nodes(&mut self, nodes: &'a [Node], scope: Scope) {
+    fn nodes(&mut self, nodes: &'a [Node], scope: RootBindings) {
         for node in nodes {
             match node {
                 Node::Text(_) | Node::Break | Node::Continue => {}
                 Node::Action(pipe) => self.pipe(pipe, scope),
                 Node::If(branch) => self.branch(branch, scope, scope),
                 Node::With(branch) | Node::Range(branch) => {
-                    self.branch(branch, scope, Scope { dot_is_root: false, ..scope });
+                    self.branch(branch, scope, RootBindings { dot_is_root: false, ..scope });
                 }
                 Node::Template { pipe, .. } => {
                     if let Some(pipe) = pipe {
@@ -72,7 +72,7 @@ impl<'a> Inspector<'a> {
         }
     }
 
-    fn branch(&mut self, branch: &'a Branch, scope: Scope, body: Scope) {
+    fn branch(&mut self, branch: &'a Branch, scope: RootBindings, body: RootBindings) {
         self.pipe(&branch.pipe, scope);
         self.nodes(&branch.body, body);
         if let Some(otherwise) = &branch.otherwise {
@@ -80,13 +80,13 @@ impl<'a> Inspector<'a> {
         }
     }
 
-    fn pipe(&mut self, pipe: &'a Pipe, scope: Scope) {
+    fn pipe(&mut self, pipe: &'a Pipe, scope: RootBindings) {
         for command in &pipe.commands {
             self.command(command, scope);
         }
     }
 
-    fn command(&mut self, command: &'a Command, scope: Scope) {
+    fn command(&mut self, command: &'a Command, scope: RootBindings) {
         if let [Operand { kind: OperandKind::Function(function), .. }, first, ..] = command.args.as_slice()
             && functions::REGEX_FUNCTIONS.contains(&function.name)
             && let OperandKind::Text { value, .. } = &first.kind
@@ -98,7 +98,7 @@ impl<'a> Inspector<'a> {
         }
     }
 
-    fn operand(&mut self, operand: &'a Operand, scope: Scope) {
+    fn operand(&mut self, operand: &'a Operand, scope: RootBindings) {
         match &operand.kind {
             OperandKind::Dot => self.uses.all_fields |= scope.dot_is_root,
             OperandKind::Field(names) if scope.dot_is_root => self.uses.fields.push(names[0].to_string()),

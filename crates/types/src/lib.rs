@@ -50,7 +50,7 @@ pub use matcher::{MatchOp, Matcher};
 pub use nearest::nearest;
 pub use quote::{quote_into, quoted};
 pub use request::{InvalidRequestId, InvalidTraceContext, RequestId, TraceContext, fuzz_trace_context};
-pub use row_order::RowOrder;
+pub use row_order::{Direction, RowOrder};
 pub use secret::Secret;
 pub use setting::{InvalidSetting, NamedFile, Section, ensure};
 pub use size::{ByteSize, InvalidByteSize};

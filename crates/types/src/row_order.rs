@@ -10,6 +10,15 @@ pub struct RowOrder {
     pub index: u32,
 }
 
+/// The order in which a query returns rows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub enum Direction {
+    /// Oldest first.
+    Forward,
+    /// Newest first.
+    Backward,
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -8,7 +8,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use larch_ingest_rules::{
-    ChangedLabels, ChangedRow, IncomingRow, IngestRules, RuleError, RuleRun, RuleSet, SelectedStream, Verdict,
+    ChangedLabels, ChangedRow, IncomingRow, IngestRules, RowAction, RuleError, RuleRun, RuleSet,
+    SelectedStream,
 };
 use larch_runtime::Clock;
 use larch_types::{Labels, TenantId, Timestamp};
@@ -88,9 +89,9 @@ impl<'p> PushRules<'p> {
         // A row with a time beyond the range is rejected later.
         let timestamp = entry.time.timestamp().unwrap_or(Timestamp::MIN);
         match self.run.row(stream, IncomingRow { timestamp, line: &entry.line, metadata: &metadata })? {
-            Verdict::Keep => {}
-            Verdict::Drop { rule } => return Ok(Some(rule)),
-            Verdict::Change(ChangedRow { line, metadata, .. }) => {
+            RowAction::Keep => {}
+            RowAction::Drop { rule } => return Ok(Some(rule)),
+            RowAction::Change(ChangedRow { line, metadata, .. }) => {
                 if let Some(line) = line {
                     self.unreserved += line.capacity();
                     entry.line = line.into();

@@ -9,7 +9,7 @@ use larch_store::{PossibleChunks, SegmentError, Segments, SelectedRows};
 use larch_types::TenantId;
 
 use crate::failure::failed;
-use crate::selection::{Suspects, VisibleSelection};
+use crate::selection::{SuspectStreams, VisibleSelection};
 
 /// Segments that one call opens in parallel, because their footers may have to be fetched from the store.
 pub(crate) const PARALLEL_SEGMENTS: usize = 16;
@@ -33,7 +33,7 @@ impl SegmentReader<'_> {
     pub(crate) async fn open_candidates<'e>(
         self,
         entry: &'e SegmentEntry,
-    ) -> Result<(OpenSegment<'e>, Option<Suspects>), CallError> {
+    ) -> Result<(OpenSegment<'e>, Option<SuspectStreams>), CallError> {
         let segment = self.segments.open(self.tenant, entry).await.map_err(|error| failed(&error))?;
         let (streams, suspects) = self.selection.candidates(entry, &segment).await?;
         Ok((OpenSegment { entry, segment, streams }, suspects))

@@ -33,7 +33,7 @@ struct Expiry {
 }
 
 /// Streams whose rows may all be expired or deleted. Patterns can run only after these were checked.
-pub(crate) struct Suspects {
+pub(crate) struct SuspectStreams {
     pub(crate) streams: OrdinalSet,
     pub(crate) hidden: Arc<HiddenRows>,
 }
@@ -110,7 +110,7 @@ impl VisibleSelection {
         &self,
         entry: &SegmentEntry,
         segment: &Arc<Segment>,
-    ) -> Result<(OrdinalSet, Option<Suspects>), CallError> {
+    ) -> Result<(OrdinalSet, Option<SuspectStreams>), CallError> {
         let has_hidden_rows = |hidden: &&Arc<HiddenRows>| {
             hidden.may_expire(entry.first) || open_deletes(hidden, entry).next().is_some()
         };
@@ -188,7 +188,7 @@ fn find_suspects(
     entry: &SegmentEntry,
     index: &Index,
     budget: &QueryBudget,
-) -> Result<Option<Suspects>, Corrupt> {
+) -> Result<Option<SuspectStreams>, Corrupt> {
     let mut streams = OrdinalSet::none(index.streams());
     for matchers in hidden.expired_selectors(entry.first) {
         streams.add(&filter_streams(matchers, index, budget)?);
@@ -200,5 +200,5 @@ fn find_suspects(
         streams.add(&matching);
     }
     ids.sort_unstable();
-    Ok((!streams.is_empty()).then(|| Suspects { streams, hidden: Arc::new(hidden.only(&ids)) }))
+    Ok((!streams.is_empty()).then(|| SuspectStreams { streams, hidden: Arc::new(hidden.only(&ids)) }))
 }

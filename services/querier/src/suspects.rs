@@ -7,7 +7,7 @@ use larch_runtime::Env;
 use larch_types::{Monotonic, NodeId};
 use parking_lot::Mutex;
 
-pub(crate) struct Suspects {
+pub(crate) struct SuspectIngesters {
     env: Env,
     /// How long a peer stays a suspect.
     period: Duration,
@@ -15,7 +15,7 @@ pub(crate) struct Suspects {
     failures: Mutex<BTreeMap<NodeId, Monotonic>>,
 }
 
-impl Suspects {
+impl SuspectIngesters {
     pub(crate) fn new(env: Env, period: Duration) -> Self {
         Self { env, period, failures: Mutex::default() }
     }

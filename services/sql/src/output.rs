@@ -31,7 +31,7 @@ const ROW_GROUP_BYTES: usize = 16 << 20;
 const HEAD_BYTES: usize = 16 << 20;
 
 /// The first rows of a result.
-struct Head {
+struct FirstBatches {
     batches: Vec<RecordBatch>,
     is_complete: bool,
 }
@@ -75,8 +75,8 @@ fn read_head(
     schema: &Schema,
     format: Format,
     batches: &mut impl Iterator<Item = Result<RecordBatch>>,
-) -> Result<Head> {
-    let mut head = Head { batches: Vec::new(), is_complete: false };
+) -> Result<FirstBatches> {
+    let mut head = FirstBatches { batches: Vec::new(), is_complete: false };
     let is_needed = schema.fields().iter().any(|field| needs_values(field, format));
     let mut rows = 0;
     let mut bytes = 0;

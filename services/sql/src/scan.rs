@@ -44,12 +44,12 @@ struct Reader {
     question: TableQuestion,
     /// The current block, and its rows that DataFusion has not got yet.
     batches: Vec<TableBatch>,
-    rows: std::vec::IntoIter<RowPlace>,
+    rows: std::vec::IntoIter<PlaceInBatch>,
     is_last: bool,
 }
 
 #[derive(Debug, Clone, Copy)]
-struct RowPlace {
+struct PlaceInBatch {
     time: i64,
     batch: u32,
     row: u32,
@@ -146,8 +146,11 @@ impl Reader {
         };
         let mut rows = Vec::new();
         for (number, batch) in (0..).zip(&block.batches) {
-            let places =
-                (0..).zip(&batch.times_ns).map(|(row, time)| RowPlace { time: *time, batch: number, row });
+            let places = (0..).zip(&batch.times_ns).map(|(row, time)| PlaceInBatch {
+                time: *time,
+                batch: number,
+                row,
+            });
             rows.extend(places.filter(|place| is_inside(place.time)));
         }
         if self.question.order() != TimeOrder::Unspecified {

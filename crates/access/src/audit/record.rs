@@ -10,7 +10,7 @@ use larch_types::{ErrorKind, RequestId, TenantId, Timestamp};
 use serde::Serialize;
 
 use crate::key::KEY_PREFIX;
-use crate::principal::{Identity, Principal};
+use crate::principal::{CallerIdentity, Principal};
 use crate::routes::Effect;
 
 /// Bounds texts that callers choose: paths, names and tenant headers.
@@ -105,7 +105,7 @@ impl Caller {
         let tenants = call.tenants.iter().take(MAX_TENANTS);
         Self {
             principal: call.principal.map(|principal| shortened(&principal.name)),
-            credential: identity.map(Identity::kind),
+            credential: identity.map(CallerIdentity::kind),
             credential_id: identity.map(|identity| shortened(&identity.id())),
             address,
             method: if KNOWN.contains(&head.method) { head.method.as_str() } else { "other" }.to_owned(),

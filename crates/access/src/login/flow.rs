@@ -52,7 +52,7 @@ pub(crate) struct Login {
 
 /// A login that has begun.
 #[derive(Serialize, Deserialize)]
-struct Attempt {
+struct LoginAttempt {
     /// Ties the callback to this browser.
     state: String,
     /// Ties the ID token to this attempt.
@@ -139,7 +139,7 @@ impl Login {
             unavailable("the provider cannot be reached or offers no login; the log of Larch has the details")
         })?;
         let random = &self.env.random;
-        let attempt = Attempt {
+        let attempt = LoginAttempt {
             state: random_hex(random),
             nonce: random_hex(random),
             verifier: random_hex(random),
@@ -169,7 +169,7 @@ impl Login {
         let file = self.file.load_full();
         let parameters = parameters(head);
         let parameter = |name: &str| parameters.get(name).map_or("", String::as_str);
-        let attempt = self.attempt.open::<Attempt>(&head.headers, &file.secrets);
+        let attempt = self.attempt.open::<LoginAttempt>(&head.headers, &file.secrets);
         let attempt = attempt.filter(|attempt| self.env.clock.now() < Timestamp::from_secs(attempt.expires));
         let attempt = attempt.ok_or_else(|| {
             invalid("this browser has not begun a login at this address in the last ten minutes, or it refuses cookies")

@@ -15,7 +15,7 @@ use super::cookie::{Cookie, LOGIN_COOKIE, LOGIN_SECONDS, with_cookies};
 use crate::audit::Note;
 use crate::file::CurrentFile;
 use crate::key::CredentialId;
-use crate::principal::{Identity, KeyLogin, Principal};
+use crate::principal::{CallerIdentity, KeyLogin, Principal};
 
 /// Logins of one credential per [`WINDOW`], enough for a team that shares a key. Each one in use is looked up in the store.
 const MAX_LOGINS: u32 = 20;
@@ -48,7 +48,7 @@ impl KeyLogins {
         let invalid = |text| Denial::new(ErrorKind::Invalid, text);
         // A cookie must not renew itself.
         if !headers.contains_key(AUTHORIZATION)
-            || !matches!(caller.identity, Identity::Key(_) | Identity::User(_))
+            || !matches!(caller.identity, CallerIdentity::Key(_) | CallerIdentity::User(_))
         {
             return Err(invalid("a login needs a key or a password in the header Authorization"));
         }

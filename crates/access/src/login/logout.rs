@@ -11,7 +11,7 @@ use super::cookie::with_cookies;
 use super::flow::Login;
 use super::key::KeyLogins;
 use crate::key::CredentialId;
-use crate::principal::Identity;
+use crate::principal::CallerIdentity;
 use crate::stored::{Stored, StoredCredentials};
 
 /// The parts of a process that know about logins.
@@ -25,9 +25,9 @@ pub(crate) struct Logout<'a> {
 impl Logout<'_> {
     /// `identity` is that of the request's cookie. Does not redirect, because a provider would log the person in again at
     /// once.
-    pub(crate) async fn run(&self, identity: Option<Identity>, headers: &HeaderMap) -> Response {
+    pub(crate) async fn run(&self, identity: Option<CallerIdentity>, headers: &HeaderMap) -> Response {
         let text = match identity {
-            Some(Identity::Person(_)) => "You are logged out of Larch, but not out of your provider.\n",
+            Some(CallerIdentity::Person(_)) => "You are logged out of Larch, but not out of your provider.\n",
             _ => "You are logged out.\n",
         };
         let mut response = plain(StatusCode::OK, text);
@@ -47,7 +47,7 @@ impl Logout<'_> {
     }
 
     /// `None` if the login has ended already. An old cookie must not cause writes at will.
-    async fn open_login(&self, identity: Option<Identity>) -> Option<CredentialId> {
+    async fn open_login(&self, identity: Option<CallerIdentity>) -> Option<CredentialId> {
         let (id, _) = identity?.login().filter(|(_, expiry)| *expiry > self.env.clock.now())?;
         let login = Stored::Login(id);
         let state = self.stored.load(login).await.and_then(|()| self.stored.verify(login, false));

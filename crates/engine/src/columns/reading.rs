@@ -67,7 +67,7 @@ struct MarkedLine<'a> {
     bytes: &'a [ByteSet],
 }
 
-type Labels = Vec<(String, Vec<u8>)>;
+type ExtractedLabels = Vec<(String, Vec<u8>)>;
 
 impl Readings {
     /// For one of this many ranges.
@@ -207,7 +207,7 @@ impl<'a> MarkedLine<'a> {
         plan: &FieldPlan,
         hazards: &mut Vec<u8>,
         budget: &Arc<QueryBudget>,
-    ) -> Option<Labels> {
+    ) -> Option<ExtractedLabels> {
         let kind = self.skeleton.kind();
         let literal = self.skeleton.text();
         match (&parser.kind, kind) {
@@ -248,7 +248,7 @@ impl<'a> MarkedLine<'a> {
     }
 
     /// Does what the `pattern` stage does, up to the last needed capture. `None` if a literal could match in a slot.
-    fn captures(&self, parts: &[PatternPart], plan: &FieldPlan) -> Option<Labels> {
+    fn captures(&self, parts: &[PatternPart], plan: &FieldPlan) -> Option<ExtractedLabels> {
         let is_needed =
             |part: &PatternPart| matches!(part, PatternPart::Capture(name) if plan.position(name).is_some());
         let mut labels = Vec::new();

@@ -2,8 +2,8 @@
 //!
 //! Tokens are put together at run time, so that scanners of repositories do not report them.
 
-use super::{built_in, check, stored, verdict};
-use crate::Verdict;
+use super::{action, built_in, check, stored};
+use crate::RowAction;
 
 const RANDOM: &str = "Abcdefghij0123456789abcdefghijKLMN";
 
@@ -69,7 +69,7 @@ fn secret_words_count_inside_names() {
         "#,
     );
     for name in ["STRIPE_KEY", "dbPasswordProd"] {
-        assert_ne!(verdict(&built_in(), 1, "x", &[(name, "abc")]).unwrap(), Verdict::Keep, "{name}");
+        assert_ne!(action(&built_in(), 1, "x", &[(name, "abc")]).unwrap(), RowAction::Keep, "{name}");
     }
 }
 
@@ -110,7 +110,7 @@ fn ids_are_not_cards() {
         "#,
     );
     let rules = built_in();
-    assert_eq!(verdict(&rules, 1, "x", &[("order_id", "4111111111111111")]).unwrap(), Verdict::Keep);
+    assert_eq!(action(&rules, 1, "x", &[("order_id", "4111111111111111")]).unwrap(), RowAction::Keep);
     for number in (0..2_000_u64).map(|step| step.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 11) {
         let line = format!(r#"{{"owner":{number},"msg":"request {number} for /items/{number} 200"}}"#);
         assert_eq!(stored(&rules, 1, &line), line);

@@ -11,7 +11,7 @@ use proptest::prelude::*;
 use serde_json::{Value, json};
 
 use crate::{
-    ChangedRow, IncomingRow, IngestRules, RuleCount, RuleError, RuleRun, RuleSet, Verdict, fuzz_redact,
+    ChangedRow, IncomingRow, IngestRules, RowAction, RuleCount, RuleError, RuleRun, RuleSet, fuzz_redact,
     without_tags,
 };
 
@@ -33,23 +33,23 @@ fn built_in() -> IngestRules {
     )
 }
 
-fn verdict(
+fn action(
     rules: &IngestRules,
     nanos: i64,
     line: &str,
     metadata: &[(&str, &str)],
-) -> Result<Verdict, RuleError> {
+) -> Result<RowAction, RuleError> {
     let labels: Labels = r#"{app="shop", zone="north"}"#.parse().unwrap();
     let metadata: Vec<_> = metadata.iter().map(|(name, value)| (name.as_bytes(), value.as_bytes())).collect();
     let row =
         IncomingRow { timestamp: Timestamp::from_nanos(nanos), line: line.as_bytes(), metadata: &metadata };
     let mut run = RuleRun::new(rules, "acme", &|| false);
-    run.stream(&labels, RuleSet::default()).map_or(Ok(Verdict::Keep), |stream| run.row(&stream, row))
+    run.stream(&labels, RuleSet::default()).map_or(Ok(RowAction::Keep), |stream| run.row(&stream, row))
 }
 
 fn stored(rules: &IngestRules, nanos: i64, line: &str) -> String {
-    match verdict(rules, nanos, line, &[]).unwrap() {
-        Verdict::Change(ChangedRow { line: Some(line), .. }) => String::from_utf8(line).unwrap(),
+    match action(rules, nanos, line, &[]).unwrap() {
+        RowAction::Change(ChangedRow { line: Some(line), .. }) => String::from_utf8(line).unwrap(),
         _ => line.to_owned(),
     }
 }
@@ -225,7 +225,7 @@ fn masks_keep_rows_distinct_without_linking_them() {
     assert_ne!(stored(&rules, 1, "pin=1"), stored(&rules, 2, "pin=1"));
 
     let in_metadata =
-        |nanos, value| verdict(&rules, nanos, "x", &[("a", "b"), ("db.password", value)]).unwrap();
+        |nanos, value| action(&rules, nanos, "x", &[("a", "b"), ("db.password", value)]).unwrap();
     assert_eq!(in_metadata(1, "a"), in_metadata(2, "a"), "rows of one day stay in one series");
     assert_ne!(in_metadata(1, "a"), in_metadata(1, "b"));
     assert_ne!(in_metadata(1, "a"), in_metadata(86_400_000_000_000, "a"));
@@ -316,8 +316,8 @@ fn selectors_select_what_a_query_returns() {
             {"name": "other", "action": "drop", "selector": r#"{} |= "absent""#},
             {"name": "d", "action": "drop", "selector": selector},
         ]));
-        let want = if is_dropped { Verdict::Drop { rule: 1 } } else { Verdict::Keep };
-        assert_eq!(verdict(&rules, 1, line, metadata.as_slice()).unwrap(), want, "{selector} {line}");
+        let want = if is_dropped { RowAction::Drop { rule: 1 } } else { RowAction::Keep };
+        assert_eq!(action(&rules, 1, line, metadata.as_slice()).unwrap(), want, "{selector} {line}");
     }
 }
 
@@ -329,7 +329,7 @@ fn sampling_keeps_its_share_and_whole_traces() {
     let tenth = rule(0.1);
     let half = rule(0.5);
     let keeps = |rules, nanos, line: &str, metadata: &[(&str, &str)]| {
-        verdict(rules, nanos, line, metadata).unwrap() == Verdict::Keep
+        action(rules, nanos, line, metadata).unwrap() == RowAction::Keep
     };
     let mut traces = 0;
     let mut rows = 0;
@@ -347,9 +347,9 @@ fn sampling_keeps_its_share_and_whole_traces() {
 
 #[test]
 fn a_row_that_cannot_be_searched_is_an_error() {
-    assert_eq!(verdict(&built_in(), 1, &"pin=1 ".repeat(100_001), &[]), Err(RuleError::TooManyValues));
+    assert_eq!(action(&built_in(), 1, &"pin=1 ".repeat(100_001), &[]), Err(RuleError::TooManyValues));
     let large = compile(json!([{"name": "large", "action": "redact", "regex": r"\w{1000}\d{1000}"}]));
-    assert_eq!(verdict(&large, 1, &"-".repeat(4 << 20), &[]), Err(RuleError::TooCostly("large".to_owned())));
+    assert_eq!(action(&large, 1, &"-".repeat(4 << 20), &[]), Err(RuleError::TooCostly("large".to_owned())));
 
     // Each match makes this regex read to the end of the line.
     let slow = compile(json!([{"name": "s", "action": "redact", "regex": "a.*b|a"}]));
@@ -407,7 +407,7 @@ fn built_in_searches_take_linear_time() {
         ":thin:",
     ]);
     for part in parts.chain(["{\"b\":", "BEGIN PRIVATE KEY-", "code ", "\"", " :", "pin=a,"]) {
-        verdict(&rules, 1, &part.repeat((256 << 10) / part.len()), &[]).unwrap();
+        action(&rules, 1, &part.repeat((256 << 10) / part.len()), &[]).unwrap();
     }
 }
 

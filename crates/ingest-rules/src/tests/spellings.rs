@@ -2,8 +2,8 @@
 
 use serde_json::json;
 
-use super::{built_in, check, compile, stored, verdict};
-use crate::Verdict;
+use super::{action, built_in, check, compile, stored};
+use crate::RowAction;
 
 #[test]
 fn names_of_metadata_count_before_and_after_normalization() {
@@ -11,7 +11,7 @@ fn names_of_metadata_count_before_and_after_normalization() {
     let rules = compile(
         json!([{"name": "r", "action": "redact", "patterns": ["token", "password", "card"], "fields": fields}]),
     );
-    let is_hidden = |metadata: &[(&str, &str)]| verdict(&rules, 1, "x", metadata).unwrap() != Verdict::Keep;
+    let is_hidden = |metadata: &[(&str, &str)]| action(&rules, 1, "x", metadata).unwrap() != RowAction::Keep;
     for name in ["contrase_a", "a_CONTRASE_A_b", "CONTRASEÑA", "user_", "user[password]", "api key", "db:pin"]
     {
         assert!(is_hidden(&[(name, "x")]), "{name}");

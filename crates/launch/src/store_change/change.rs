@@ -40,7 +40,7 @@ pub(super) struct Previous {
     pub(super) mark: Option<FactId>,
 }
 
-pub(super) enum Verdict {
+pub(super) enum StoreDecision {
     /// The change hides nothing that is wanted.
     Accept,
     Upload(Store),
@@ -54,10 +54,10 @@ pub(crate) fn is_directory(location: &str) -> bool {
 
 impl Target {
     /// Changes nothing.
-    pub(super) async fn judge(&self, previous: &Previous) -> Result<Verdict, String> {
+    pub(super) async fn judge(&self, previous: &Previous) -> Result<StoreDecision, String> {
         if self.abandoned == previous.location {
             warn!(previous = previous.location, "the data of the previous store is left behind");
-            return Ok(Verdict::Accept);
+            return Ok(StoreDecision::Accept);
         }
         let local =
             if is_directory(&previous.location) { (self.open_local)(&previous.location)? } else { None };
@@ -65,15 +65,15 @@ impl Target {
             && self.tenants(local).await?.is_empty()
         {
             if !has_access_objects(local).await.map_err(|error| error.to_string())? {
-                return Ok(Verdict::Accept);
+                return Ok(StoreDecision::Accept);
             }
             // Keys and the audit log follow to any store, and are no reason to refuse a start.
             if previous.mark.is_some() {
-                return Ok(Verdict::Upload(local.clone()));
+                return Ok(StoreDecision::Upload(local.clone()));
             }
         }
         let Some(mark) = previous.mark else {
-            let Some(local) = local else { return Ok(Verdict::Accept) };
+            let Some(local) = local else { return Ok(StoreDecision::Accept) };
             return self.judge_leftover(local, &previous.location).await;
         };
         // Even if the bucket has the mark: it may be an old backup of the directory, or the upload of another process that
@@ -82,7 +82,7 @@ impl Target {
             && !is_directory(&self.location)
             && (!has(&local, Mark::Uploaded).await? || has(&self.store, Mark::Data(mark)).await?)
         {
-            return Ok(Verdict::Upload(local));
+            return Ok(StoreDecision::Upload(local));
         }
         if has(&self.store, Mark::Data(mark)).await? {
             info!(
@@ -90,24 +90,24 @@ impl Target {
                 store = self.location,
                 "the store has the previous one's data"
             );
-            return Ok(Verdict::Accept);
+            return Ok(StoreDecision::Accept);
         }
-        Ok(Verdict::Refuse(self.refusal(previous)))
+        Ok(StoreDecision::Refuse(self.refusal(previous)))
     }
 
     /// Without a record, the directory may have been out of use for long. It must not overwrite a store that is in use.
-    async fn judge_leftover(&self, local: Store, directory: &str) -> Result<Verdict, String> {
+    async fn judge_leftover(&self, local: Store, directory: &str) -> Result<StoreDecision, String> {
         if has(&local, Mark::Uploaded).await? {
-            return Ok(Verdict::Accept);
+            return Ok(StoreDecision::Accept);
         }
         if !is_directory(&self.location)
             && (has(&local, Mark::UploadBegun).await? || self.tenants(&self.store).await?.is_empty())
         {
-            return Ok(Verdict::Upload(local));
+            return Ok(StoreDecision::Upload(local));
         }
         let command = self.restore_command(directory);
         warn!("the local store {directory} is not used: if its data is wanted, add it with {command}");
-        Ok(Verdict::Accept)
+        Ok(StoreDecision::Accept)
     }
 
     /// Copies the keys, all tenants, the usage and the audit log of `local`, which is in `directory`. Can be interrupted and repeated.

@@ -30,7 +30,7 @@ use tracing::{error, warn};
 
 use crate::program::Program;
 pub(crate) use change::is_directory;
-use change::{Previous, Target, Verdict};
+use change::{Previous, StoreDecision, Target};
 use record::Record;
 
 /// A healthy store answers within a second. After this time, the process starts without the answer.
@@ -98,9 +98,9 @@ impl StoreCheck {
                 .held
                 .hold(format!("the store has changed from {}: looking for its data", old.location));
             match tokio::time::timeout(START_WAIT, self.target.judge(old)).await {
-                Ok(Ok(Verdict::Refuse(text))) => return Err(StartError::new(text)),
-                Ok(Ok(Verdict::Accept)) => previous = None,
-                Ok(Ok(Verdict::Upload(_)) | Err(_)) | Err(_) => {}
+                Ok(Ok(StoreDecision::Refuse(text))) => return Err(StartError::new(text)),
+                Ok(Ok(StoreDecision::Accept)) => previous = None,
+                Ok(Ok(StoreDecision::Upload(_)) | Err(_)) | Err(_) => {}
             }
         }
         if previous.is_none() {
@@ -166,12 +166,12 @@ async fn settle(target: &Target, previous: &Previous) {
     let throttle = Throttle::new(1, LOG_EVERY);
     loop {
         let result = match target.judge(previous).await {
-            Ok(Verdict::Accept) => Ok(()),
-            Ok(Verdict::Upload(local)) => {
+            Ok(StoreDecision::Accept) => Ok(()),
+            Ok(StoreDecision::Upload(local)) => {
                 target.held.release_registry();
                 target.upload(&local, &previous.location).await
             }
-            Ok(Verdict::Refuse(text)) => Err(text),
+            Ok(StoreDecision::Refuse(text)) => Err(text),
             Err(error) => Err(format!(
                 "the store has changed from {}, and its data is not found yet: {error}",
                 previous.location
@@ -186,7 +186,7 @@ async fn settle(target: &Target, previous: &Previous) {
     }
 }
 
-/// Marks the store, then records it on the disk. After a crash in between, the next start comes to the same verdict.
+/// Marks the store, then records it on the disk. After a crash in between, the next start comes to the same decision.
 async fn remember(target: &Target, dir: &Arc<dyn Dir>, record: Option<Record>) {
     let kept = record.filter(|record| record.location == target.location);
     let is_recorded = kept.is_some();

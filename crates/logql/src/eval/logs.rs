@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
-use larch_types::{PushStamp, RowOrder, Span, StreamId, Timestamp};
+use larch_types::{Direction, PushStamp, RowOrder, Span, StreamId, Timestamp};
 
 use crate::ast::LogExpr;
 use crate::budget::{Memory, QueryBudget};
@@ -14,14 +14,6 @@ use crate::eval::streams::Streams;
 use crate::eval::{EntryLabels, EvalError, EvalLimits, InputRow, LabelSet, LogRow, OrderedRow, Origin};
 use crate::order::{front_filters, run_order};
 use crate::stage::{Hints, Pipeline, Row};
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Direction {
-    /// Oldest first.
-    Forward,
-    /// Newest first.
-    Backward,
-}
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LogParams {

@@ -22,7 +22,7 @@ pub use error::EvalError;
 pub use labels::LabelSet;
 pub use limits::EvalLimits;
 pub use live::LivePipeline;
-pub use logs::{Direction, LogEvaluation, LogParams};
+pub use logs::{LogEvaluation, LogParams};
 pub use metric::{MetricEvaluation, MetricProgram, RangeQuery, Sampler, SeriesLabels};
 pub use range::{Point, Window as SampleWindow, evaluate as evaluate_window, quantile_of};
 pub use result::{EntryLabels, LogRow, MetricAnswer, OrderedRow, Origin, Sample, Series};

@@ -42,8 +42,8 @@ pub struct LabelRef<'r> {
 #[derive(Debug, Clone, Copy)]
 struct Entry {
     hash: u32,
-    name: Span,
-    value: Span,
+    name: TextSpan,
+    value: TextSpan,
     category: Category,
     /// Deleted entries stay, because of `is_made`.
     live: bool,
@@ -53,12 +53,12 @@ struct Entry {
 }
 
 #[derive(Debug, Clone, Copy)]
-struct Span {
+struct TextSpan {
     start: u32,
     end: u32,
 }
 
-impl Span {
+impl TextSpan {
     fn range(self) -> std::ops::Range<usize> {
         self.start as usize..self.end as usize
     }
@@ -430,8 +430,8 @@ fn insert(table: &mut [u32], hash: u32, at: usize) {
 
 /// Offsets fit into 32 bits: lines are much smaller than 4 GiB, and a row holds only a few copies of its
 /// line.
-fn span(start: usize, end: usize) -> Span {
-    Span { start: start as u32, end: end as u32 }
+fn span(start: usize, end: usize) -> TextSpan {
+    TextSpan { start: start as u32, end: end as u32 }
 }
 
 /// The hash of a name with its suffix.

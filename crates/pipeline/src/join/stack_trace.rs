@@ -60,7 +60,7 @@ const KINDS: [LineKind; 10] = [
     LineKind::Go,
 ];
 
-enum Verdict {
+enum Continuation {
     Continues(LineKind),
     Undecided(LineKind),
     Ends,
@@ -135,17 +135,19 @@ impl Stage for StackTraces {
         {
             let lines = memory.held.iter().filter(|held| held.key == key);
             let (count, last) = lines.fold((0, 0), |(count, _), held| (count + 1, held.state));
-            match KINDS.get(usize::from(last)).map_or(Verdict::Ends, |kind| judge(*kind, &entry.text)) {
-                Verdict::Continues(kind) if self.append(memory, first, entry, kind) => return Flow::Held,
-                Verdict::Continues(kind) => next = Some(kind),
-                Verdict::Undecided(kind) if count <= MAX_UNDECIDED => {
+            match KINDS.get(usize::from(last)).map_or(Continuation::Ends, |kind| judge(*kind, &entry.text)) {
+                Continuation::Continues(kind) if self.append(memory, first, entry, kind) => {
+                    return Flow::Held;
+                }
+                Continuation::Continues(kind) => next = Some(kind),
+                Continuation::Undecided(kind) if count <= MAX_UNDECIDED => {
                     // They time out together, so that they stay in order.
                     for held in memory.held.iter_mut().filter(|held| held.key == key) {
                         held.deadline = deadline;
                     }
                     return memory.hold(key, entry, deadline, kind as u8);
                 }
-                Verdict::Undecided(_) | Verdict::Ends => {}
+                Continuation::Undecided(_) | Continuation::Ends => {}
             }
             memory.release(|held| held.key == key);
         }
@@ -171,8 +173,8 @@ fn start(line: &[u8]) -> Option<LineKind> {
     }
 }
 
-fn judge(kind: LineKind, line: &[u8]) -> Verdict {
-    use Verdict::{Continues, Undecided};
+fn judge(kind: LineKind, line: &[u8]) -> Continuation {
+    use Continuation::{Continues, Undecided};
     let is_indented = matches!(line.first(), Some(b' ' | b'\t'));
     match kind {
         _ if line.trim_ascii().is_empty() => Undecided(kind),
@@ -196,7 +198,7 @@ fn judge(kind: LineKind, line: &[u8]) -> Verdict {
         LineKind::PythonException if is_python_cause(line) => Continues(LineKind::PythonCause),
         LineKind::Go if SHAPES.go_line.is_match(line) => Continues(LineKind::Go),
         LineKind::Go if SHAPES.go_call.is_match(line) => Undecided(LineKind::Go),
-        _ => Verdict::Ends,
+        _ => Continuation::Ends,
     }
 }
 

@@ -18,7 +18,7 @@ use crate::stage::{Flow, Scratch, Stage, Work};
 pub(crate) struct Json {
     source: Option<String>,
     names: Vec<String>,
-    paths: Member,
+    paths: PathNode,
     expressions: Vec<(String, Expression<'static>)>,
     /// Set if lines that are no JSON object are dropped.
     malformed: Option<Count>,
@@ -26,11 +26,11 @@ pub(crate) struct Json {
 
 /// The plain paths, as a tree.
 #[derive(Debug, Default)]
-struct Member {
+struct PathNode {
     key: String,
     /// The names that get this member's value.
     names: Vec<String>,
-    below: Vec<Member>,
+    below: Vec<PathNode>,
 }
 
 impl Json {
@@ -39,7 +39,7 @@ impl Json {
         let mut stage = Self {
             source: keys.text("source")?,
             names: Vec::new(),
-            paths: Member::default(),
+            paths: PathNode::default(),
             expressions: Vec::new(),
             malformed: (keys.switch("drop_malformed")? == Some(true))
                 .then(|| counters.drops("malformed_json")),
@@ -100,7 +100,7 @@ impl Stage for Json {
     }
 }
 
-impl Member {
+impl PathNode {
     fn insert(&mut self, path: &[String], name: String) {
         let Some((key, rest)) = path.split_first() else { return self.names.push(name) };
         let index = self.below.iter().position(|member| member.key == *key).unwrap_or_else(|| {

@@ -133,13 +133,13 @@ impl Stage for AllowLabels {
 }
 
 #[derive(Debug)]
-pub(crate) enum Tenant {
+pub(crate) enum TenantStage {
     Label(String),
     Source(String),
     Value(String),
 }
 
-impl Tenant {
+impl TenantStage {
     pub(crate) fn new(keys: &Keys<'_>) -> Result<Self, Problem> {
         keys.allow(&["label", "source", "value"])?;
         match (keys.text("label")?, keys.text("source")?, keys.text("value")?) {
@@ -151,7 +151,7 @@ impl Tenant {
     }
 }
 
-impl Stage for Tenant {
+impl Stage for TenantStage {
     fn run(&self, entry: &mut Entry, work: &mut Work<'_>) -> Flow {
         let tenant = match self {
             Self::Label(name) => entry.label(name),

@@ -11,7 +11,7 @@ mod timestamp;
 pub(crate) use extract::{Logfmt, Regex};
 pub(crate) use filter::{DropLines, Limit, Match, Sampling};
 pub(crate) use json::Json;
-pub(crate) use labels::{AllowLabels, DropLabels, SetLabels, SetMetadata, StaticLabels, Tenant};
+pub(crate) use labels::{AllowLabels, DropLabels, SetLabels, SetMetadata, StaticLabels, TenantStage};
 pub(crate) use metrics::Metrics;
 pub(crate) use rewrite::{Decolorize, Output, Pack, Replace, Template};
 pub(crate) use timestamp::ParseTime;

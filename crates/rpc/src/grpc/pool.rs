@@ -15,7 +15,7 @@ use super::settings::GrpcSettings;
 /// Service of a process. Each has separate connections: pulls and tails last for hours, and HTTP/2 servers
 /// limit the number of streams per connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(super) enum Lane {
+pub(super) enum GrpcService {
     Ingester,
     Replica,
     Planner,
@@ -26,8 +26,15 @@ pub(super) enum Lane {
     Overview,
 }
 
-const LANES: [Lane; 7] =
-    [Lane::Ingester, Lane::Replica, Lane::Planner, Lane::WorkQueue, Lane::Tail, Lane::Rules, Lane::Overview];
+const SERVICES: [GrpcService; 7] = [
+    GrpcService::Ingester,
+    GrpcService::Replica,
+    GrpcService::Planner,
+    GrpcService::WorkQueue,
+    GrpcService::Tail,
+    GrpcService::Rules,
+    GrpcService::Overview,
+];
 
 pub(super) struct Pool {
     pub(super) settings: GrpcSettings,
@@ -36,7 +43,7 @@ pub(super) struct Pool {
 
 #[derive(Default)]
 struct LaneTable {
-    lanes: HashMap<(Address, Lane), Connections>,
+    services: HashMap<(Address, GrpcService), Connections>,
     /// Incremented at every use, to find the service that was not used for longest.
     uses: u64,
 }
@@ -56,19 +63,19 @@ impl Pool {
 
     /// Returns the connections to a service in turn. If there are too many services, the one that was not
     /// used for longest is evicted: its connections finish their running calls and then close.
-    pub(super) fn peer(&self, address: &Address, lane: Lane) -> Peer {
+    pub(super) fn peer(&self, address: &Address, service: GrpcService) -> Peer {
         let mut table = self.table.lock();
         table.uses += 1;
         let now = table.uses;
-        let key = (address.clone(), lane);
-        if !table.lanes.contains_key(&key) && table.lanes.len() >= self.settings.max_services.get() {
+        let key = (address.clone(), service);
+        if !table.services.contains_key(&key) && table.services.len() >= self.settings.max_services.get() {
             table.evict_oldest();
         }
         let GrpcSettings { retry_delay, max_retry_delay, .. } = self.settings;
         let breaker =
             table.breaker(address).unwrap_or_else(|| Arc::new(Breaker::new(retry_delay, max_retry_delay)));
         let new = || Connections { breaker, channels: Vec::new(), next: 0, last_use: now };
-        let connections = table.lanes.entry(key).or_insert_with(new);
+        let connections = table.services.entry(key).or_insert_with(new);
         connections.last_use = now;
         let place = connections.next % self.settings.connections_per_service;
         connections.next = place + 1;
@@ -85,14 +92,14 @@ impl Pool {
 
 impl LaneTable {
     fn breaker(&self, address: &Address) -> Option<Arc<Breaker>> {
-        let lane = |lane| self.lanes.get(&(address.clone(), lane));
-        LANES.into_iter().find_map(lane).map(|connections| Arc::clone(&connections.breaker))
+        let connections_to = |service| self.services.get(&(address.clone(), service));
+        SERVICES.into_iter().find_map(connections_to).map(|connections| Arc::clone(&connections.breaker))
     }
 
     fn evict_oldest(&mut self) {
-        let oldest = self.lanes.iter().min_by_key(|(_, connections)| connections.last_use);
+        let oldest = self.services.iter().min_by_key(|(_, connections)| connections.last_use);
         if let Some(key) = oldest.map(|(key, _)| key.clone()) {
-            self.lanes.remove(&key);
+            self.services.remove(&key);
         }
     }
 }
@@ -120,12 +127,12 @@ mod tests {
         })
     }
 
-    fn lanes(pool: &Pool) -> usize {
-        pool.table.lock().lanes.len()
+    fn services(pool: &Pool) -> usize {
+        pool.table.lock().services.len()
     }
 
     fn connections(pool: &Pool) -> usize {
-        pool.table.lock().lanes.values().map(|lane| lane.channels.len()).sum()
+        pool.table.lock().services.values().map(|service| service.channels.len()).sum()
     }
 
     #[tokio::test]
@@ -133,13 +140,13 @@ mod tests {
         let pool = pool(2, 10);
         let address: Address = "127.0.0.1:1".parse().unwrap();
         for _ in 0..5 {
-            pool.peer(&address, Lane::Ingester);
+            pool.peer(&address, GrpcService::Ingester);
         }
-        assert_eq!((lanes(&pool), connections(&pool)), (1, 2));
-        pool.peer(&address, Lane::Tail);
-        assert_eq!((lanes(&pool), connections(&pool)), (2, 3));
-        let one = pool.peer(&address, Lane::Ingester);
-        let other = pool.peer(&address, Lane::Tail);
+        assert_eq!((services(&pool), connections(&pool)), (1, 2));
+        pool.peer(&address, GrpcService::Tail);
+        assert_eq!((services(&pool), connections(&pool)), (2, 3));
+        let one = pool.peer(&address, GrpcService::Ingester);
+        let other = pool.peer(&address, GrpcService::Tail);
         assert!(Arc::ptr_eq(&one.breaker, &other.breaker), "the process as a whole is gone or not");
     }
 
@@ -147,12 +154,12 @@ mod tests {
     async fn the_least_recently_used_service_is_evicted() {
         let pool = pool(1, 2);
         let address = |port: u16| format!("127.0.0.1:{port}").parse::<Address>().unwrap();
-        pool.peer(&address(1), Lane::Ingester);
-        pool.peer(&address(2), Lane::Ingester);
-        pool.peer(&address(1), Lane::Ingester);
-        pool.peer(&address(3), Lane::Ingester);
-        assert_eq!(lanes(&pool), 2);
-        let kept = |port| pool.table.lock().lanes.contains_key(&(address(port), Lane::Ingester));
+        pool.peer(&address(1), GrpcService::Ingester);
+        pool.peer(&address(2), GrpcService::Ingester);
+        pool.peer(&address(1), GrpcService::Ingester);
+        pool.peer(&address(3), GrpcService::Ingester);
+        assert_eq!(services(&pool), 2);
+        let kept = |port| pool.table.lock().services.contains_key(&(address(port), GrpcService::Ingester));
         assert!(kept(1) && !kept(2) && kept(3));
     }
 }

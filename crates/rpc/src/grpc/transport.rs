@@ -5,7 +5,7 @@ use std::sync::Arc;
 use larch_types::Address;
 
 use super::client_calls::Remote;
-use super::pool::{Lane, Pool};
+use super::pool::{GrpcService, Pool};
 use super::settings::GrpcSettings;
 use crate::{Ingester, Overviews, Planner, Pushes, Queries, Replica, Rules, Tail, Transport, WorkQueue};
 
@@ -21,47 +21,47 @@ impl GrpcTransport {
         Self { pool: Arc::new(Pool::new(settings)) }
     }
 
-    fn remote(&self, address: &Address, lane: Lane) -> Arc<Remote> {
+    fn remote(&self, address: &Address, service: GrpcService) -> Arc<Remote> {
         let GrpcSettings { limits, compression, .. } = self.pool.settings;
-        Arc::new(Remote { peer: self.pool.peer(address, lane), limits, compression })
+        Arc::new(Remote { peer: self.pool.peer(address, service), limits, compression })
     }
 }
 
 /// Must be used inside a tokio runtime.
 impl Transport for GrpcTransport {
     fn ingester(&self, address: &Address) -> Arc<dyn Ingester> {
-        self.remote(address, Lane::Ingester)
+        self.remote(address, GrpcService::Ingester)
     }
 
     fn replica(&self, address: &Address) -> Arc<dyn Replica> {
-        self.remote(address, Lane::Replica)
+        self.remote(address, GrpcService::Replica)
     }
 
     fn planner(&self, address: &Address) -> Arc<dyn Planner> {
-        self.remote(address, Lane::Planner)
+        self.remote(address, GrpcService::Planner)
     }
 
     fn work_queue(&self, address: &Address) -> Arc<dyn WorkQueue> {
-        self.remote(address, Lane::WorkQueue)
+        self.remote(address, GrpcService::WorkQueue)
     }
 
     fn tail(&self, address: &Address) -> Arc<dyn Tail> {
-        self.remote(address, Lane::Tail)
+        self.remote(address, GrpcService::Tail)
     }
 
     fn queries(&self, address: &Address) -> Arc<dyn Queries> {
-        self.remote(address, Lane::Rules)
+        self.remote(address, GrpcService::Rules)
     }
 
     fn pushes(&self, address: &Address) -> Arc<dyn Pushes> {
-        self.remote(address, Lane::Rules)
+        self.remote(address, GrpcService::Rules)
     }
 
     fn rules(&self, address: &Address) -> Arc<dyn Rules> {
-        self.remote(address, Lane::Rules)
+        self.remote(address, GrpcService::Rules)
     }
 
     fn overviews(&self, address: &Address) -> Arc<dyn Overviews> {
-        self.remote(address, Lane::Overview)
+        self.remote(address, GrpcService::Overview)
     }
 }

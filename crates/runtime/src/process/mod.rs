@@ -18,7 +18,7 @@ use tracing::{Instrument, debug, error, error_span, info, warn};
 pub use module::{Module, ModuleState, StartError};
 pub use phase::{Budgets, StopPhase};
 
-use crate::{Env, Failure, Scope};
+use crate::{Env, Scope, TaskFailure};
 
 /// The modules of one process and their states. Cheap to clone.
 #[derive(Clone)]
@@ -97,7 +97,7 @@ impl Process {
     }
 
     /// Resolves when a task of any module has panicked.
-    pub async fn failed(&self) -> Failure {
+    pub async fn failed(&self) -> TaskFailure {
         self.0.scope.failed().await
     }
 

@@ -64,7 +64,7 @@ struct Progress {
 struct WatchedBody(Arc<Answer>);
 
 /// A part of a response. The connection drops it when it is written.
-struct Piece {
+struct ResponsePiece {
     bytes: Bytes,
     answer: Arc<Answer>,
 }
@@ -150,7 +150,8 @@ impl HttpBody for WatchedBody {
                 Err(trailers) => return Poll::Ready(Some(Ok(trailers))),
             }
         }
-        let piece = Piece { bytes: rest.split_to(rest.len().min(PIECE_BYTES)), answer: Arc::clone(&self.0) };
+        let piece =
+            ResponsePiece { bytes: rest.split_to(rest.len().min(PIECE_BYTES)), answer: Arc::clone(&self.0) };
         self.0.progress.lock().unwritten_pieces += 1;
         Poll::Ready(Some(Ok(Frame::data(Bytes::from_owner(piece)))))
     }
@@ -182,13 +183,13 @@ impl Drop for WatchedBody {
     }
 }
 
-impl AsRef<[u8]> for Piece {
+impl AsRef<[u8]> for ResponsePiece {
     fn as_ref(&self) -> &[u8] {
         &self.bytes
     }
 }
 
-impl Drop for Piece {
+impl Drop for ResponsePiece {
     fn drop(&mut self) {
         let mut progress = self.answer.progress.lock();
         progress.unwritten_pieces -= 1;

@@ -18,7 +18,7 @@ use crate::texts::{Substring, Texts};
 /// A step is about one byte or value. With more steps for each byte of the lines, rebuilding them is cheaper.
 const STEPS_PER_BYTE: usize = 4;
 
-enum Failure {
+enum SearchError {
     Read(ReadError),
     TooCostly,
 }
@@ -56,8 +56,8 @@ pub(crate) fn rows_with(
     let needle = Needle { text: substring.finder.needle(), at_start: false, at_end: false };
     let matches = match search.column(lines, needle, times) {
         Ok(matches) => matches.unwrap_or_default(),
-        Err(Failure::TooCostly) => return Ok(None),
-        Err(Failure::Read(error)) => return Err(error),
+        Err(SearchError::TooCostly) => return Ok(None),
+        Err(SearchError::Read(error)) => return Err(error),
     };
     // Writes every row and keeps only the matching ones, because a branch would be mispredicted.
     let mut rows = vec![0; matches.len()];
@@ -76,7 +76,7 @@ impl Search<'_> {
         column: &StoredColumn,
         needle: Needle<'_>,
         times: &[i64],
-    ) -> Result<Matches, Failure> {
+    ) -> Result<Matches, SearchError> {
         if needle.text.is_empty() && !(needle.at_start && needle.at_end) {
             return Ok(Some(vec![true; column.count]));
         }
@@ -123,7 +123,7 @@ impl Search<'_> {
         columns: &[StoredColumn],
         needle: Needle<'_>,
         times: &[i64],
-    ) -> Result<Matches, Failure> {
+    ) -> Result<Matches, SearchError> {
         let ways = self.find_ways(templates, columns, needle)?;
         let mut tests = Tests::default();
         // By template: the tests of each way that is still possible.
@@ -205,7 +205,7 @@ impl Search<'_> {
         columns: &[StoredColumn],
         times: &[i64],
         tests: &mut Tests<'n>,
-    ) -> Result<Option<usize>, Failure> {
+    ) -> Result<Option<usize>, SearchError> {
         if let Some(known) = tests.numbers.get(&condition) {
             return Ok(*known);
         }
@@ -227,7 +227,7 @@ impl Search<'_> {
         possible: &[Vec<Vec<usize>>],
         by_value: &[Vec<bool>],
         codes: &[u32],
-    ) -> Result<Vec<bool>, Failure> {
+    ) -> Result<Vec<bool>, SearchError> {
         let mut users: HashMap<&[usize], Vec<bool>> = HashMap::default();
         for (template, ways) in possible.iter().enumerate() {
             for way in ways {
@@ -265,13 +265,13 @@ fn spread(matches: &[bool], users: &[bool], codes: &[u32]) -> Vec<bool> {
     codes.iter().map(take).collect()
 }
 
-impl From<ReadError> for Failure {
+impl From<ReadError> for SearchError {
     fn from(error: ReadError) -> Self {
         Self::Read(error)
     }
 }
 
-impl From<TooCostly> for Failure {
+impl From<TooCostly> for SearchError {
     fn from(_: TooCostly) -> Self {
         Self::TooCostly
     }

@@ -15,7 +15,7 @@ const MAX_PARTS: usize = 16;
 
 /// Word, or part of a word, of the needle.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Piece {
+pub(super) struct NeedlePiece {
     len: usize,
     mask: u8,
     /// Both neighbours are separators or ends of a field, so the piece is a whole word of the line.
@@ -31,7 +31,7 @@ pub(super) struct Piece {
 
 /// Conclusion about a piece from the word table of a chunk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Verdict {
+pub(super) enum WordLookup {
     /// No word of the chunk is long enough to contain the piece.
     Impossible,
     /// The piece must be a whole word: the chunk has it only if the map does.
@@ -54,7 +54,7 @@ pub(super) enum Occurrence {
 /// Words, UUIDs and addresses of a needle.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct NeedleParts {
-    pub(super) pieces: Vec<Piece>,
+    pub(super) pieces: Vec<NeedlePiece>,
     /// Hashes of complete UUIDs. The map has them wherever they stand in a line.
     pub(super) uuids: Vec<u64>,
     /// Hashes of the cores of IPv4 addresses.
@@ -99,11 +99,11 @@ pub(super) fn split_needle(needle: &[u8], occurrence: Occurrence, hasher: &Hashe
             keep_first(&mut local_parts, hasher.local_part(&needle[part]));
         }
     });
-    let pieces = words.into_iter().map(|word| Piece::new(word, hasher)).collect();
+    let pieces = words.into_iter().map(|word| NeedlePiece::new(word, hasher)).collect();
     NeedleParts { pieces, uuids, cores, local_parts }
 }
 
-/// Candidate for a [`Piece`], which is expensive to make.
+/// Candidate for a [`NeedlePiece`], which is expensive to make.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct NeedleWord<'a> {
     text: &'a [u8],
@@ -142,7 +142,7 @@ const fn rarity(len: usize, mask: u8) -> usize {
     len * mask.count_ones() as usize
 }
 
-impl Piece {
+impl NeedlePiece {
     fn new(word: NeedleWord<'_>, hasher: &Hasher) -> Self {
         let NeedleWord { text, mask, is_bounded } = word;
         let mut triples = Vec::new();
@@ -163,21 +163,21 @@ impl Piece {
         }
     }
 
-    pub(super) fn verdict(&self, table: &WordTable, is_sampled: bool) -> Verdict {
+    pub(super) fn lookup(&self, table: &WordTable, is_sampled: bool) -> WordLookup {
         let (longest, longest_short) = table.longest_with(self.mask);
         if longest < self.len {
-            return Verdict::Impossible;
+            return WordLookup::Impossible;
         }
         if !is_mapped(self.len, self.mask) {
-            return Verdict::Possible;
+            return WordLookup::Possible;
         }
         if self.is_bounded || longest == self.len {
-            return Verdict::Whole;
+            return WordLookup::Whole;
         }
         if self.len >= MIN_SAMPLED && longest_short <= self.len && is_sampled {
-            return Verdict::WholeOrSampled;
+            return WordLookup::WholeOrSampled;
         }
-        Verdict::Possible
+        WordLookup::Possible
     }
 
     pub(super) const fn has_fold_variants(&self) -> bool {

@@ -14,7 +14,7 @@ use crate::filter::builder::{
     UNSAMPLED,
 };
 use crate::filter::map::{self, Shape};
-use crate::filter::needle::{MAX_TRIPLE_LOOKUPS, Occurrence, Verdict, split_needle};
+use crate::filter::needle::{MAX_TRIPLE_LOOKUPS, Occurrence, WordLookup, split_needle};
 use crate::filter::words::{Hasher, MASKS, Triple, WordTable};
 use crate::set::OrdinalSet;
 use crate::wire::Cursor;
@@ -198,12 +198,12 @@ impl Filter {
                 {
                     continue;
                 }
-                match piece.verdict(&filter.table, filter.is_sampled) {
-                    Verdict::Impossible => possible.remove(chunk as u32),
-                    Verdict::Whole => lookup.whole.insert(chunk as u32),
-                    Verdict::WholeOrSampled => lookup.sampled.insert(chunk as u32),
-                    Verdict::Possible if filter.has_triples => by_triples.insert(chunk as u32),
-                    Verdict::Possible => {}
+                match piece.lookup(&filter.table, filter.is_sampled) {
+                    WordLookup::Impossible => possible.remove(chunk as u32),
+                    WordLookup::Whole => lookup.whole.insert(chunk as u32),
+                    WordLookup::WholeOrSampled => lookup.sampled.insert(chunk as u32),
+                    WordLookup::Possible if filter.has_triples => by_triples.insert(chunk as u32),
+                    WordLookup::Possible => {}
                 }
             }
             if !lookup.sampled.is_empty() {

@@ -33,11 +33,11 @@ const WHOLE: u32 = u32::MAX;
 
 struct Group {
     frame: Vec<u8>,
-    members: Vec<Member>,
+    members: Vec<GroupMember>,
 }
 
 #[derive(Clone, Copy)]
-struct Member {
+struct GroupMember {
     /// Index in the values.
     value: u32,
     /// Index of its first token.
@@ -80,13 +80,13 @@ pub(super) fn split<'a>(values: &[Value<'a>], indexes: &[u32], split: &mut Split
 
 impl<'a> Splitter<'_, 'a> {
     /// Also returns all texts, in order.
-    fn find_groups(&mut self, indexes: &[u32]) -> (Vec<Group>, Vec<Member>) {
+    fn find_groups(&mut self, indexes: &[u32]) -> (Vec<Group>, Vec<GroupMember>) {
         let mut groups = Vec::<Group>::new();
         let mut members = Vec::with_capacity(indexes.len());
         let mut numbers = HashMap::<Vec<u8>, usize>::default();
         let mut frame = Vec::new();
         for index in indexes {
-            let member = Member { value: *index, tokens: self.tokens.len() as u32 };
+            let member = GroupMember { value: *index, tokens: self.tokens.len() as u32 };
             members.push(member);
             self.split.codes[*index as usize] = WHOLE;
             if !tokens::cut(self.values[*index as usize].text, &mut frame, &mut self.tokens) {
@@ -170,7 +170,7 @@ impl<'a> Splitter<'_, 'a> {
     }
 
     /// Makes a template from a text. `slots` are its tokens that vary.
-    fn add_template(&mut self, frame: &[u8], member: Member, slots: &[usize]) -> Option<u32> {
+    fn add_template(&mut self, frame: &[u8], member: GroupMember, slots: &[usize]) -> Option<u32> {
         let mut text = Vec::new();
         let mut keys = Vec::<(u32, ColumnKey)>::new();
         let mut token = 0;
@@ -195,7 +195,7 @@ impl<'a> Splitter<'_, 'a> {
     }
 
     #[inline]
-    fn token(&self, member: Member, number: usize) -> &'a [u8] {
+    fn token(&self, member: GroupMember, number: usize) -> &'a [u8] {
         self.tokens[member.tokens as usize + number].of(self.values[member.value as usize].text)
     }
 }

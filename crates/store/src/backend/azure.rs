@@ -25,13 +25,13 @@ pub(super) struct AzureConfig {
     /// Host suffix after the account name, including `blob.`.
     endpoint_suffix: String,
     authority: String,
-    identity: Identity,
+    identity: AzureIdentity,
     pub(super) retries: RetryPolicy,
 }
 
 /// Identity to use without an account key.
 #[derive(Debug, Clone, PartialEq)]
-enum Identity {
+enum AzureIdentity {
     /// A workload identity from the environment, or otherwise the managed identity of the machine.
     Any {
         id: String,
@@ -64,7 +64,7 @@ pub(super) fn newer(at: &str, block: &AzureBucketSettings) -> Option<StoreConfig
         container: block.container_name,
         endpoint_suffix: block.endpoint_suffix,
         authority: String::new(),
-        identity: Identity::Any { id: block.user_assigned_id },
+        identity: AzureIdentity::Any { id: block.user_assigned_id },
         retries: RetryPolicy { tries: block.max_retries.max(1), ..RetryPolicy::default() },
     })))
 }
@@ -76,17 +76,17 @@ pub(super) fn older(at: &str, block: &AzureSettings) -> Option<StoreConfig> {
     }
     let block = block.clone();
     let identity = if block.use_service_principal {
-        Identity::Principal {
+        AzureIdentity::Principal {
             client_id: block.client_id,
             client_secret: block.client_secret,
             tenant_id: block.tenant_id,
         }
     } else if block.use_federated_token {
-        Identity::Federated
+        AzureIdentity::Federated
     } else if block.use_managed_identity {
-        Identity::Managed { id: block.user_assigned_id }
+        AzureIdentity::Managed { id: block.user_assigned_id }
     } else {
-        Identity::Any { id: block.user_assigned_id }
+        AzureIdentity::Any { id: block.user_assigned_id }
     };
     let usual = RetryPolicy::default();
     Some(StoreConfig::Azure(Box::new(AzureConfig {
@@ -211,14 +211,14 @@ impl AzureConfig {
             builder.with_credential_type("workload_identity")
         };
         match &self.identity {
-            Identity::Principal { client_id, client_secret, tenant_id } => builder
+            AzureIdentity::Principal { client_id, client_secret, tenant_id } => builder
                 .with_client_secret_authorization(client_id, client_secret.reveal(), tenant_id)
                 .with_credential_type("client_secret"),
-            Identity::Federated => federated(builder),
-            Identity::Any { .. } if environment.variable("AZURE_FEDERATED_TOKEN_FILE").is_some() => {
+            AzureIdentity::Federated => federated(builder),
+            AzureIdentity::Any { .. } if environment.variable("AZURE_FEDERATED_TOKEN_FILE").is_some() => {
                 federated(builder)
             }
-            Identity::Any { id } | Identity::Managed { id } => managed(builder, id),
+            AzureIdentity::Any { id } | AzureIdentity::Managed { id } => managed(builder, id),
         }
     }
 }

@@ -43,7 +43,7 @@ pub(super) enum EntryKind {
 
 /// Header of an entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Head<'a> {
+pub(super) struct EntryHeader<'a> {
     pub(super) kind: EntryKind,
     pub(super) key: EntryKey<'a>,
     /// Size of the header itself.
@@ -109,7 +109,7 @@ fn encode_head(out: &mut Vec<u8>, kind: EntryKind, key: &EntryKey<'_>, checksum:
     out.extend_from_slice(&checksum.to_le_bytes());
 }
 
-impl<'a> Head<'a> {
+impl<'a> EntryHeader<'a> {
     /// `None` if the header is invalid.
     pub(super) fn parse(bytes: &'a [u8]) -> Option<Self> {
         let fixed: &[u8; FIXED_BYTES] = bytes.first_chunk()?;
@@ -144,7 +144,7 @@ impl<'a> Head<'a> {
 
 /// Position of the range in the entry, if the key matches and both checksums are correct.
 pub(super) fn check_range(entry: &[u8], wanted: &EntryKey<'_>) -> Option<Range<usize>> {
-    let head = Head::parse(entry)?;
+    let head = EntryHeader::parse(entry)?;
     let bytes = head.bytes..entry.len();
     let is_wanted = head.kind == EntryKind::Range && head.key == *wanted;
     let is_whole = bytes.len() as u64 == u64::from(wanted.length);

@@ -21,7 +21,7 @@ use larch_types::{SegmentId, Timestamp};
 use larch_wal::{DirFile, FileName};
 use xxhash_rust::xxh3::{Xxh3, xxh3_64};
 
-use super::entry::{EntryKey, EntryKind, Head, MAX_HEAD_BYTES, u32_at, u64_at};
+use super::entry::{EntryHeader, EntryKey, EntryKind, MAX_HEAD_BYTES, u32_at, u64_at};
 
 pub(super) const HEADER_BYTES: u64 = 24;
 pub(super) const TRAILER_BYTES: u64 = 24;
@@ -161,7 +161,7 @@ fn scan_entries(file: &dyn DirFile, size: u64, most_rows: u64) -> io::Result<Sla
     let mut at = HEADER_BYTES;
     while at < size && (found.rows.len() as u64) < most_rows {
         let bytes = read(file, at, MAX_HEAD_BYTES as u64)?;
-        let head = Head::parse(&bytes);
+        let head = EntryHeader::parse(&bytes);
         let Some(head) = head.filter(|head| at + head.entry_bytes() <= size) else {
             found.is_damaged = true;
             break;
@@ -195,7 +195,7 @@ pub fn fuzz_slab(bytes: &[u8]) {
     for row in found.rows {
         let begin = row.offset as usize;
         let end = row.offset as usize + row.bytes as usize;
-        let Some(head) = Head::parse(&bytes[begin..end]) else { continue };
+        let Some(head) = EntryHeader::parse(&bytes[begin..end]) else { continue };
         let Some(inside) = super::entry::check_range(&bytes[begin..end], &head.key) else { continue };
         let mut again = Vec::new();
         super::entry::encode_range(&mut again, &head.key, &bytes[begin..end][inside]);

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use larch_wal::DirFile;
 use tracing::warn;
 
-use super::entry::{Head, encode_range, encode_removed};
+use super::entry::{EntryHeader, encode_range, encode_removed};
 use super::index::EvictedSlab;
 use super::slab::{
     HEADER_BYTES, ROW_BYTES, Row, SlabContent, TRAILER_BYTES, encode_header, encode_table, find_entries,
@@ -204,10 +204,10 @@ impl Writer {
             let mut entry = vec![0; place.bytes as usize];
             let read = file.as_ref().map(|file| file.read_at(u64::from(place.offset), &mut entry));
             let is_whole = matches!(read, Ok(Ok(read)) if read == entry.len());
-            let is_right = |head: Head<'_>| {
+            let is_right = |head: EntryHeader<'_>| {
                 head.key.digest() == *digest && super::entry::check_range(&entry, &head.key).is_some()
             };
-            if is_whole && Head::parse(&entry).is_some_and(is_right) {
+            if is_whole && EntryHeader::parse(&entry).is_some_and(is_right) {
                 entries.push((*digest, entry));
             } else {
                 self.shared.metrics.damaged.inc();

@@ -32,7 +32,7 @@ use hedge::Hedging;
 use metrics::StoreMetrics;
 
 pub use list::{ListPage, ListedObject};
-pub use read::{ObjectInfo, Tail};
+pub use read::{ObjectInfo, ObjectTail};
 pub use source::Source;
 
 /// Retry settings.

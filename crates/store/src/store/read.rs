@@ -25,7 +25,7 @@ pub struct ObjectInfo {
 
 /// The end of an object.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Tail {
+pub struct ObjectTail {
     pub bytes: Bytes,
     /// Size of the whole object.
     pub size: u64,
@@ -116,20 +116,20 @@ impl Store {
 
     /// Reads the last bytes of an object, or all of a shorter one, and its size. Takes one request if the store
     /// supports it.
-    pub async fn get_tail(&self, key: &Key, bytes: u64) -> Result<Tail, StoreError> {
+    pub async fn get_tail(&self, key: &Key, bytes: u64) -> Result<ObjectTail, StoreError> {
         let path = self.path(key);
         if bytes == 0 || !self.0.backing.reads_tails() {
             let size = self.0.head(key, &path).await?.size;
             let bytes = self.get_range(key, size.saturating_sub(bytes)..size).await?;
-            return Ok(Tail { bytes, size });
+            return Ok(ObjectTail { bytes, size });
         }
         let request = Request::new(Operation::GetRange, key.as_str(), bytes);
-        let size = |tail: &Tail| tail.bytes.len();
+        let size = |tail: &ObjectTail| tail.bytes.len();
         let read = self.0.read(request, size, || async {
             let options = GetOptions { range: Some(GetRange::Suffix(bytes)), ..GetOptions::default() };
             let found = self.0.backing.objects().get_opts(&path, options).await?;
             let size = found.meta.size;
-            Ok(Tail { bytes: found.bytes().await?, size })
+            Ok(ObjectTail { bytes: found.bytes().await?, size })
         });
         match read.await {
             Ok(tail) if tail.bytes.len() as u64 == bytes.min(tail.size) => Ok(tail),
@@ -138,7 +138,7 @@ impl Store {
             Err(error) if matches!(error.failure(), Failure::Short | Failure::Refused) => {
                 match self.0.head(key, &path).await {
                     Ok(ObjectInfo { size, .. }) if size <= bytes => {
-                        Ok(Tail { bytes: self.get_range(key, 0..size).await?, size })
+                        Ok(ObjectTail { bytes: self.get_range(key, 0..size).await?, size })
                     }
                     _ => Err(error),
                 }

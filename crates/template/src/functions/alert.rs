@@ -11,7 +11,7 @@ use crate::budget::{Budget, MAX_VALUE_DEPTH, OverBudget};
 use crate::functions::escape::query_escape;
 use crate::functions::regex::{Replacement, replace, with_regex};
 use crate::functions::strings::{map_chars, title};
-use crate::functions::{Call, CallError, CallResult, Function, Type, fixed, variadic};
+use crate::functions::{Call, CallResult, Function, FunctionError, Type, fixed, variadic};
 use crate::go::{parse_float, to_lower, to_upper};
 use crate::print::printf;
 use crate::time::Time;
@@ -86,12 +86,12 @@ pub(super) static FUNCTIONS: &[Function] = &[
 
 fn query<'a>(call: &mut Call<'_, 'a>) -> CallResult<'a> {
     let text = call.text(0);
-    let Some(alert) = call.alert else { return Err(CallError::from("no queries here")) };
+    let Some(alert) = call.alert else { return Err(FunctionError::from("no queries here")) };
     if let Some(result) = alert.work.results.borrow().get(&*text) {
         return Ok(result.clone());
     }
     let samples = (alert.query)(&String::from_utf8_lossy(&text))
-        .map_err(|error| CallError::Invalid(error.to_string()))?;
+        .map_err(|error| FunctionError::Invalid(error.to_string()))?;
     for sample in &samples {
         call.budget.steps(STEPS_PER_SAMPLE + sample.labels.len())?;
         call.budget.bytes(sample.labels.iter().map(|(name, value)| name.len() + value.len()).sum())?;
@@ -104,7 +104,7 @@ fn query<'a>(call: &mut Call<'_, 'a>) -> CallResult<'a> {
 fn first<'a>(call: &mut Call<'_, 'a>) -> CallResult<'a> {
     match call.any(0) {
         Value::List(samples) if !samples.is_empty() => Ok(samples[0].clone()),
-        _ => Err(CallError::from("first() called on vector with no elements")),
+        _ => Err(FunctionError::from("first() called on vector with no elements")),
     }
 }
 
@@ -205,12 +205,12 @@ fn strip_domain<'a>(address: &[u8]) -> Value<'a> {
     })
 }
 
-fn number(call: &Call<'_, '_>) -> Result<f64, CallError> {
+fn number(call: &Call<'_, '_>) -> Result<f64, FunctionError> {
     match call.any(0) {
         Value::Float(value) => Ok(*value),
         Value::Int(value, _) => Ok(*value as f64),
         Value::Text(text) => Ok(parse_float(text)?),
-        other => Err(CallError::Invalid(format!("can't convert {} to float", other.type_name()))),
+        other => Err(FunctionError::Invalid(format!("can't convert {} to float", other.type_name()))),
     }
 }
 
@@ -293,10 +293,10 @@ fn humanize_duration<'a>(call: &mut Call<'_, 'a>) -> CallResult<'a> {
 }
 
 /// Prometheus keeps milliseconds only.
-fn time_of(seconds: f64) -> Result<Time, CallError> {
+fn time_of(seconds: f64) -> Result<Time, FunctionError> {
     let nanos = seconds * 1e9;
     if !nanos.is_finite() || nanos.abs() > i64::MAX as f64 {
-        return Err(CallError::Invalid(format!(
+        return Err(FunctionError::Invalid(format!(
             "{seconds} cannot be represented as a nanoseconds timestamp since it overflows int64"
         )));
     }

@@ -1,7 +1,7 @@
 //! Functions of every Go template, for logic, indexing and printing. Also `default` and `fromJson`.
 
 use crate::functions::json::from_json;
-use crate::functions::{Call, CallError, CallResult, Function, Type, fixed, part, variadic};
+use crate::functions::{Call, CallResult, Function, FunctionError, Type, fixed, part, variadic};
 use crate::print::{printf, sprint, sprintln};
 use crate::value::{IntType, Value};
 
@@ -42,15 +42,15 @@ fn len<'a>(call: &mut Call<'_, 'a>) -> CallResult<'a> {
     if let Some(Value::Element(inside)) = call.args.first()
         && let Value::Nil = inside.inside()
     {
-        return Err(CallError::from("len of nil pointer"));
+        return Err(FunctionError::from("len of nil pointer"));
     }
     let len = match call.args[0].inside() {
         Value::Text(text) => text.len(),
         Value::List(items) => items.len(),
         Value::Map(entries) | Value::TextMap(entries) => entries.len(),
         Value::Fields => call.input.count_fields(call.budget)?,
-        Value::Nil => return Err(CallError::from("reflect: call of reflect.Value.Type on zero Value")),
-        other => return Err(CallError::from(format!("len of type {}", other.type_name()))),
+        Value::Nil => return Err(FunctionError::from("reflect: call of reflect.Value.Type on zero Value")),
+        other => return Err(FunctionError::from(format!("len of type {}", other.type_name()))),
     };
     Ok(Value::int(i64::try_from(len).unwrap_or(i64::MAX)))
 }
@@ -58,11 +58,11 @@ fn len<'a>(call: &mut Call<'_, 'a>) -> CallResult<'a> {
 fn index<'a>(call: &mut Call<'_, 'a>) -> CallResult<'a> {
     let mut item = call.any(0).clone();
     if let Value::Nil = item {
-        return Err(CallError::from("index of untyped nil"));
+        return Err(FunctionError::from("index of untyped nil"));
     }
     for at in call.args[1..].iter().map(Value::inside) {
         let next = match item.inside() {
-            Value::Nil | Value::Element(_) => return Err(CallError::from("index of nil pointer")),
+            Value::Nil | Value::Element(_) => return Err(FunctionError::from("index of nil pointer")),
             Value::Text(text) => {
                 let position = position(at, text.len())?;
                 Value::Int(byte_at(text, position)?, IntType::Uint8)
@@ -81,7 +81,9 @@ fn index<'a>(call: &mut Call<'_, 'a>) -> CallResult<'a> {
                 let name = str::from_utf8(key(at)?).unwrap_or("");
                 Value::Text((call.input.get)(name).unwrap_or(b"").into())
             }
-            other => return Err(CallError::from(format!("can't index item of type {}", other.type_name()))),
+            other => {
+                return Err(FunctionError::from(format!("can't index item of type {}", other.type_name())));
+            }
         };
         call.budget.bytes(next.owned_bytes())?;
         item = next;
@@ -89,34 +91,37 @@ fn index<'a>(call: &mut Call<'_, 'a>) -> CallResult<'a> {
     Ok(item)
 }
 
-fn byte_at(text: &[u8], position: usize) -> Result<i64, CallError> {
+fn byte_at(text: &[u8], position: usize) -> Result<i64, FunctionError> {
     text.get(position).map(|byte| i64::from(*byte)).ok_or_else(|| out_of_range("string"))
 }
 
 /// Error of Go's reflection. `index` does not reject the position after the last element itself.
-fn out_of_range(what: &str) -> CallError {
-    CallError::Invalid(format!("reflect: {what} index out of range"))
+fn out_of_range(what: &str) -> FunctionError {
+    FunctionError::Invalid(format!("reflect: {what} index out of range"))
 }
 
-fn key<'v>(at: &'v Value<'_>) -> Result<&'v [u8], CallError> {
+fn key<'v>(at: &'v Value<'_>) -> Result<&'v [u8], FunctionError> {
     match at {
         Value::Text(text) => Ok(text),
-        Value::Nil => Err(CallError::from("value is nil; should be of type string")),
-        other => Err(CallError::from(format!("value has type {}; should be string", other.type_name()))),
+        Value::Nil => Err(FunctionError::from("value is nil; should be of type string")),
+        other => Err(FunctionError::from(format!("value has type {}; should be string", other.type_name()))),
     }
 }
 
-fn position(at: &Value<'_>, max: usize) -> Result<usize, CallError> {
+fn position(at: &Value<'_>, max: usize) -> Result<usize, FunctionError> {
     let number = match at {
         Value::Int(number, _) => *number,
-        Value::Nil => return Err(CallError::from("cannot index slice/array with nil")),
+        Value::Nil => return Err(FunctionError::from("cannot index slice/array with nil")),
         other => {
-            return Err(CallError::from(format!("cannot index slice/array with type {}", other.type_name())));
+            return Err(FunctionError::from(format!(
+                "cannot index slice/array with type {}",
+                other.type_name()
+            )));
         }
     };
     match usize::try_from(number) {
         Ok(position) if position <= max => Ok(position),
-        _ => Err(CallError::from(format!("index out of range: {number}"))),
+        _ => Err(FunctionError::from(format!("index out of range: {number}"))),
     }
 }
 
@@ -124,16 +129,18 @@ fn slice<'a>(call: &mut Call<'_, 'a>) -> CallResult<'a> {
     let item = call.args[0].inside();
     let bounds = &call.args[1..];
     if let Value::Nil = item {
-        return Err(CallError::from("slice of untyped nil"));
+        return Err(FunctionError::from("slice of untyped nil"));
     }
     if bounds.len() > 3 {
-        return Err(CallError::from(format!("too many slice indexes: {}", bounds.len())));
+        return Err(FunctionError::from(format!("too many slice indexes: {}", bounds.len())));
     }
     let len = match item {
-        Value::Text(_) if bounds.len() == 3 => return Err(CallError::from("cannot 3-index slice a string")),
+        Value::Text(_) if bounds.len() == 3 => {
+            return Err(FunctionError::from("cannot 3-index slice a string"));
+        }
         Value::Text(text) => text.len(),
         Value::List(items) => items.len(),
-        other => return Err(CallError::from(format!("can't slice item of type {}", other.type_name()))),
+        other => return Err(FunctionError::from(format!("can't slice item of type {}", other.type_name()))),
     };
     let mut ends = [0, len, len];
     for (end, bound) in ends.iter_mut().zip(bounds) {
@@ -141,10 +148,10 @@ fn slice<'a>(call: &mut Call<'_, 'a>) -> CallResult<'a> {
     }
     let [from, to, cap] = ends;
     if from > to {
-        return Err(CallError::from(format!("invalid slice index: {from} > {to}")));
+        return Err(FunctionError::from(format!("invalid slice index: {from} > {to}")));
     }
     if to > cap {
-        return Err(CallError::from(format!("invalid slice index: {to} > {cap}")));
+        return Err(FunctionError::from(format!("invalid slice index: {to} > {cap}")));
     }
     Ok(match item {
         Value::Text(text) => part(text, from..to),
@@ -161,10 +168,10 @@ fn slice<'a>(call: &mut Call<'_, 'a>) -> CallResult<'a> {
 fn call<'a>(call: &mut Call<'_, 'a>) -> CallResult<'a> {
     let name = call.text(0);
     match call.any(1) {
-        Value::Nil => Err(CallError::from("call of nil")),
+        Value::Nil => Err(FunctionError::from("call of nil")),
         other => {
             let name = String::from_utf8_lossy(&name);
-            Err(CallError::from(format!("non-function {name} of type {}", other.type_name())))
+            Err(FunctionError::from(format!("non-function {name} of type {}", other.type_name())))
         }
     }
 }

@@ -1,14 +1,14 @@
 //! Comparison functions: `eq`, `ne`, `lt`, `le`, `gt`, `ge`. Values of different basic types cannot be
 //! compared.
 
-use crate::functions::{Call, CallError, Function, Type, fixed, variadic};
+use crate::functions::{Call, Function, FunctionError, Type, fixed, variadic};
 use crate::print::sprint;
 use crate::value::Value;
 
 pub(super) static FUNCTIONS: &[Function] = &[
     variadic("eq", &[Type::Any], Type::Any, |call| {
         if call.args.len() < 2 {
-            return Err(CallError::from("missing argument for comparison"));
+            return Err(FunctionError::from("missing argument for comparison"));
         }
         equals_any(call).map(Value::Bool)
     }),
@@ -38,7 +38,7 @@ fn kind(value: &Value<'_>) -> Kind {
     }
 }
 
-fn equals_any(call: &Call<'_, '_>) -> Result<bool, CallError> {
+fn equals_any(call: &Call<'_, '_>) -> Result<bool, FunctionError> {
     for other in call.args[1..].iter().map(Value::inside) {
         if equals(call, call.any(0), other)? {
             return Ok(true);
@@ -47,7 +47,7 @@ fn equals_any(call: &Call<'_, '_>) -> Result<bool, CallError> {
     Ok(false)
 }
 
-fn equals(call: &Call<'_, '_>, first: &Value<'_>, other: &Value<'_>) -> Result<bool, CallError> {
+fn equals(call: &Call<'_, '_>, first: &Value<'_>, other: &Value<'_>) -> Result<bool, FunctionError> {
     match (first, other) {
         (Value::Nil, Value::Nil) => Ok(true),
         (Value::Nil, _) | (_, Value::Nil) => Ok(false),
@@ -60,32 +60,32 @@ fn equals(call: &Call<'_, '_>, first: &Value<'_>, other: &Value<'_>) -> Result<b
         _ => {
             let shown = sprint(std::slice::from_ref(other), call.input)?;
             let shown = String::from_utf8_lossy(&shown);
-            Err(CallError::Invalid(format!("non-comparable type {shown}: {}", other.type_name())))
+            Err(FunctionError::Invalid(format!("non-comparable type {shown}: {}", other.type_name())))
         }
     }
 }
 
-fn less(first: &Value<'_>, other: &Value<'_>) -> Result<bool, CallError> {
+fn less(first: &Value<'_>, other: &Value<'_>) -> Result<bool, FunctionError> {
     if kind(first) == Kind::None || kind(other) == Kind::None {
-        return Err(CallError::from("invalid type for comparison"));
+        return Err(FunctionError::from("invalid type for comparison"));
     }
     match (first, other) {
         (Value::Int(a, _), Value::Int(b, _)) => Ok(a < b),
         (Value::Float(a), Value::Float(b)) => Ok(a < b),
         (Value::Text(a), Value::Text(b)) => Ok(a < b),
-        (Value::Bool(_), Value::Bool(_)) => Err(CallError::from("invalid type for comparison")),
+        (Value::Bool(_), Value::Bool(_)) => Err(FunctionError::from("invalid type for comparison")),
         _ => Err(incompatible(first, other)),
     }
 }
 
-fn less_or_equal(call: &Call<'_, '_>) -> Result<bool, CallError> {
+fn less_or_equal(call: &Call<'_, '_>) -> Result<bool, FunctionError> {
     let first = call.any(0);
     let other = call.any(1);
     Ok(less(first, other)? || equals(call, first, other)?)
 }
 
-fn incompatible(first: &Value<'_>, other: &Value<'_>) -> CallError {
-    CallError::Invalid(format!(
+fn incompatible(first: &Value<'_>, other: &Value<'_>) -> FunctionError {
+    FunctionError::Invalid(format!(
         "incompatible types for comparison: {} and {}",
         first.type_name(),
         other.type_name()

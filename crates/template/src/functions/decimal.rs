@@ -3,7 +3,7 @@
 
 use num_bigint::BigInt;
 
-use crate::functions::CallError;
+use crate::functions::FunctionError;
 use crate::go::{FloatForm, float_text};
 
 /// Number of decimal places in the result of a division.
@@ -29,7 +29,7 @@ struct Decimal {
 }
 
 /// Combines all values from left to right.
-pub(super) fn chain(values: impl Iterator<Item = f64>, op: Op) -> Result<f64, CallError> {
+pub(super) fn chain(values: impl Iterator<Item = f64>, op: Op) -> Result<f64, FunctionError> {
     let mut result: Option<Decimal> = None;
     for value in values {
         let value = from_float(value)?;
@@ -38,17 +38,17 @@ pub(super) fn chain(values: impl Iterator<Item = f64>, op: Op) -> Result<f64, Ca
             Some(so_far) => apply(so_far, value, op)?,
         };
         if next.exponent.abs() > MAX_EXPONENT || next.digits.bits() > 4 * MAX_EXPONENT.unsigned_abs() {
-            return Err(CallError::from("decimal out of range"));
+            return Err(FunctionError::from("decimal out of range"));
         }
         result = Some(next);
     }
     Ok(result.map_or(0.0, |decimal| to_float(&decimal)))
 }
 
-fn from_float(value: f64) -> Result<Decimal, CallError> {
+fn from_float(value: f64) -> Result<Decimal, FunctionError> {
     if !value.is_finite() {
         let text = float_text(value, FloatForm::General, None);
-        return Err(CallError::Invalid(format!("Cannot create a Decimal from {text}")));
+        return Err(FunctionError::Invalid(format!("Cannot create a Decimal from {text}")));
     }
     let text = format!("{value:e}");
     let (mantissa, exponent) = text.split_once('e').unwrap_or((&text, "0"));
@@ -62,7 +62,7 @@ fn to_float(decimal: &Decimal) -> f64 {
     format!("{}e{}", decimal.digits, decimal.exponent).parse().unwrap_or(0.0)
 }
 
-fn apply(a: Decimal, b: Decimal, op: Op) -> Result<Decimal, CallError> {
+fn apply(a: Decimal, b: Decimal, op: Op) -> Result<Decimal, FunctionError> {
     match op {
         Op::Mul => Ok(Decimal { digits: a.digits * b.digits, exponent: a.exponent + b.exponent }),
         Op::Div => divide(&a, &b),
@@ -75,18 +75,18 @@ fn apply(a: Decimal, b: Decimal, op: Op) -> Result<Decimal, CallError> {
     }
 }
 
-fn shift_left(digits: BigInt, places: i64) -> Result<BigInt, CallError> {
+fn shift_left(digits: BigInt, places: i64) -> Result<BigInt, FunctionError> {
     match u32::try_from(places) {
         Ok(power) if places <= 2 * MAX_EXPONENT => Ok(digits * BigInt::from(10).pow(power)),
-        _ => Err(CallError::from("decimal out of range")),
+        _ => Err(FunctionError::from("decimal out of range")),
     }
 }
 
 /// Rounds the last decimal place half away from zero.
-fn divide(a: &Decimal, b: &Decimal) -> Result<Decimal, CallError> {
+fn divide(a: &Decimal, b: &Decimal) -> Result<Decimal, FunctionError> {
     let zero = BigInt::ZERO;
     if b.digits == zero {
-        return Err(CallError::from("decimal division by 0"));
+        return Err(FunctionError::from("decimal division by 0"));
     }
     // Scales both numbers to integers so that a / b = quotient * 10^-16.
     let scale = a.exponent - b.exponent + DIVISION_PLACES;
@@ -127,8 +127,11 @@ mod tests {
             assert_eq!(chain(values.iter().copied(), op), Ok(want), "{values:?}");
         }
         let failed = |values: &[f64], op: Op| chain(values.iter().copied(), op).unwrap_err();
-        assert_eq!(failed(&[1.0, 0.0], Op::Div), CallError::from("decimal division by 0"));
-        assert_eq!(failed(&[f64::INFINITY], Op::Add), CallError::from("Cannot create a Decimal from +Inf"));
-        assert_eq!(failed(&[1e300; 20], Op::Mul), CallError::from("decimal out of range"));
+        assert_eq!(failed(&[1.0, 0.0], Op::Div), FunctionError::from("decimal division by 0"));
+        assert_eq!(
+            failed(&[f64::INFINITY], Op::Add),
+            FunctionError::from("Cannot create a Decimal from +Inf")
+        );
+        assert_eq!(failed(&[1e300; 20], Op::Mul), FunctionError::from("decimal out of range"));
     }
 }

@@ -1,6 +1,6 @@
 //! Escaping for HTML, JavaScript and URLs.
 
-use crate::functions::{Call, CallError, CallResult, Function, Type, fixed, variadic};
+use crate::functions::{Call, CallResult, Function, FunctionError, Type, fixed, variadic};
 use crate::go::{decode_rune, quote_bytes};
 use crate::print::sprint;
 use crate::value::Value;
@@ -15,7 +15,7 @@ pub(super) static FUNCTIONS: &[Function] = &[
     fixed("urldecode", &[Type::Text], urldecode),
 ];
 
-fn print_args(call: &Call<'_, '_>) -> Result<Vec<u8>, CallError> {
+fn print_args(call: &Call<'_, '_>) -> Result<Vec<u8>, FunctionError> {
     Ok(sprint(call.args, call.input)?)
 }
 
@@ -84,7 +84,7 @@ fn urldecode<'a>(call: &mut Call<'_, 'a>) -> CallResult<'a> {
                 let Some(value) = hexadecimal_pair(tail) else {
                     let shown = &tail[..tail.len().min(2)];
                     let escape = quote_bytes(&[b"%", shown].concat());
-                    return Err(CallError::Invalid(format!("invalid URL escape {escape}")));
+                    return Err(FunctionError::Invalid(format!("invalid URL escape {escape}")));
                 };
                 out.push(value);
                 rest = &tail[2..];

@@ -1,7 +1,7 @@
 //! Arithmetic. Arguments are converted to numbers; text that is not a number counts as 0.
 
 use crate::functions::decimal::{Op, chain};
-use crate::functions::{Call, CallError, CallResult, Function, Type, fixed, variadic};
+use crate::functions::{Call, CallResult, Function, FunctionError, Type, fixed, variadic};
 use crate::go::{parse_float, parse_int, parse_size, truncate_float};
 use crate::value::Value;
 
@@ -76,7 +76,7 @@ fn fold_ints<'a>(call: &Call<'_, 'a>, start: Option<i64>, operation: fn(i64, i64
 fn divide_ints<'a>(call: &Call<'_, 'a>, operation: fn(i64, i64) -> i64) -> CallResult<'a> {
     let divisor = to_int(call.any(1));
     if divisor == 0 {
-        return Err(CallError::from("runtime error: integer divide by zero"));
+        return Err(FunctionError::from("runtime error: integer divide by zero"));
     }
     Ok(Value::int64(operation(to_int(call.any(0)), divisor)))
 }

@@ -61,24 +61,24 @@ impl Type {
 
 /// Error of a function. Its text is part of the template's error.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum CallError {
+pub(crate) enum FunctionError {
     Invalid(String),
     Limit(String),
 }
 
-impl From<OverBudget> for CallError {
+impl From<OverBudget> for FunctionError {
     fn from(over: OverBudget) -> Self {
         Self::Limit(over.message())
     }
 }
 
-impl<T: ToString> From<T> for CallError {
+impl<T: ToString> From<T> for FunctionError {
     fn from(error: T) -> Self {
         Self::Invalid(error.to_string())
     }
 }
 
-pub(crate) type CallResult<'a> = Result<Value<'a>, CallError>;
+pub(crate) type CallResult<'a> = Result<Value<'a>, FunctionError>;
 
 pub(crate) struct Function {
     pub(crate) name: &'static str,

@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use crate::alert::AlertWork;
 use crate::budget::{Budget, OverBudget, append};
-use crate::functions::{Call, CallError, CallResult, Function, Type, fixed};
+use crate::functions::{Call, CallResult, Function, FunctionError, Type, fixed};
 use crate::go::{RegexText, quote_bytes, runes};
 use crate::matcher::{CompileError, Regex};
 use crate::value::Value;
@@ -30,8 +30,12 @@ pub(crate) const NAMES: [&str; 5] =
 pub type RegexCompiler = fn(&str) -> Result<Regex, CompileError>;
 
 impl CompileError {
-    fn into_call_error(self) -> CallError {
-        if self.is_too_large { CallError::Limit(self.message) } else { CallError::Invalid(self.message) }
+    fn into_call_error(self) -> FunctionError {
+        if self.is_too_large {
+            FunctionError::Limit(self.message)
+        } else {
+            FunctionError::Invalid(self.message)
+        }
     }
 }
 
@@ -109,7 +113,7 @@ fn cached_regex(
     compile: RegexCompiler,
     text: &[u8],
     budget: &mut Budget<'_>,
-) -> Result<Rc<Regex>, CallError> {
+) -> Result<Rc<Regex>, FunctionError> {
     let mut cached = work.regexes.borrow_mut();
     if let Some(compiled) = cached.get(text) {
         return compiled.clone().map_err(CompileError::into_call_error);
@@ -127,9 +131,9 @@ fn compile_paid(
     compile: RegexCompiler,
     text: &[u8],
     budget: &mut Budget<'_>,
-) -> Result<Result<Regex, CompileError>, CallError> {
+) -> Result<Result<Regex, CompileError>, FunctionError> {
     if text.len() > MAX_REGEX_BYTES {
-        return Err(CallError::Limit(format!("regex is longer than {MAX_REGEX_BYTES} bytes")));
+        return Err(FunctionError::Limit(format!("regex is longer than {MAX_REGEX_BYTES} bytes")));
     }
     budget.check_stop()?;
     let compiled = compile_bytes(compile, text);
@@ -156,7 +160,7 @@ pub(super) fn with_regex<T>(
     text: &[u8],
     searched: &[u8],
     run: impl FnOnce(&Regex, &mut Budget<'_>) -> Result<T, OverBudget>,
-) -> Result<T, CallError> {
+) -> Result<T, FunctionError> {
     // A search cannot be interrupted, so it pays first.
     if let Some(alert) = call.alert {
         let regex = cached_regex(alert.work, call.regexes.compile, text, call.budget)?;

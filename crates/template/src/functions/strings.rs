@@ -3,7 +3,7 @@
 use memchr::memmem;
 
 use crate::budget::{MAX_TEXT_BYTES, OverBudget, append, append_padding};
-use crate::functions::{Call, CallError, CallResult, Function, Type, fixed, part};
+use crate::functions::{Call, CallResult, Function, FunctionError, Type, fixed, part};
 use crate::go::{decode_rune, is_letter, is_space, last_rune, runes, to_lower, to_title, to_upper};
 use crate::value::{Text, Value};
 
@@ -140,7 +140,7 @@ fn replace_text<'a>(text: &Text<'a>, old: &[u8], new: &[u8], count: usize) -> Ca
 fn repeat<'a>(call: &mut Call<'_, 'a>) -> CallResult<'a> {
     let text = call.text(1);
     let Ok(count) = usize::try_from(call.int(0)) else {
-        return Err(CallError::from("strings: negative Repeat count"));
+        return Err(FunctionError::from("strings: negative Repeat count"));
     };
     if text.is_empty() {
         return Ok(Value::Text(text));
@@ -165,8 +165,9 @@ fn substr<'a>(call: &mut Call<'_, 'a>) -> CallResult<'a> {
     let end = call.int(1);
     let text = call.text(2);
     let len = text.len();
-    let out_of_bounds =
-        |what: String| Err(CallError::Invalid(format!("runtime error: slice bounds out of range {what}")));
+    let out_of_bounds = |what: String| {
+        Err(FunctionError::Invalid(format!("runtime error: slice bounds out of range {what}")))
+    };
     let Ok(from) = usize::try_from(start) else {
         return match usize::try_from(end) {
             Ok(to) if to <= len => Ok(part(&text, 0..to)),
@@ -213,9 +214,9 @@ fn pad_text(text: &[u8], blanks: usize, in_front: bool) -> Result<Vec<u8>, OverB
 }
 
 /// Indents every line with spaces.
-fn indent(before: &[u8], blanks: i64, text: &[u8]) -> Result<Vec<u8>, CallError> {
+fn indent(before: &[u8], blanks: i64, text: &[u8]) -> Result<Vec<u8>, FunctionError> {
     let Ok(blanks) = usize::try_from(blanks) else {
-        return Err(CallError::from("strings: negative Repeat count"));
+        return Err(FunctionError::from("strings: negative Repeat count"));
     };
     let mut out = before.to_vec();
     for (index, line) in text.split(|b| *b == b'\n').enumerate() {

@@ -2,7 +2,7 @@
 
 use larch_types::Span;
 
-use crate::functions::{Call, CallError, CallResult, Function, Type, fixed};
+use crate::functions::{Call, CallResult, Function, FunctionError, Type, fixed};
 use crate::go::parse_int;
 use crate::time::{Time, Zone, parse_time};
 use crate::value::{IntType, Value};
@@ -55,7 +55,7 @@ fn parse_or_zero<'a>(layout: &[u8], text: &[u8], zone: &Zone) -> Value<'a> {
 fn unix_to_time<'a>(call: &mut Call<'_, 'a>) -> CallResult<'a> {
     let text = call.text(0);
     let shown = String::from_utf8_lossy(&text);
-    let unable = |why: &str| CallError::Invalid(format!("unable to parse time '{shown}': {why}"));
+    let unable = |why: &str| FunctionError::Invalid(format!("unable to parse time '{shown}': {why}"));
     let number = parse_int(&text, 10).map_err(|error| unable(&error.to_string()))?;
     let time = match text.len() {
         // Days. Five digits cannot overflow.

@@ -13,7 +13,7 @@ use super::feed_tracks::FeedTracks;
 use super::file_track::FileTrack;
 use super::file_tracks::{FileTracks, Origin};
 use super::flow::{Flow, Inspector};
-use super::lane::{JobSetup, Lane, Moment};
+use super::lane::{ClientLane, JobSetup, Moment};
 use super::outlet::{LimitSettings, Outlet};
 use super::positions::{self, PositionSettings};
 use crate::files::{Claims, Disk, SavedFiles};
@@ -73,7 +73,7 @@ pub(crate) enum Phase {
 pub(crate) struct Collector {
     pub(super) env: Env,
     pub(super) metrics: Metrics,
-    lanes: Vec<Arc<Lane>>,
+    lanes: Vec<Arc<ClientLane>>,
     outlets: Vec<Outlet>,
     files: FileTracks,
     feeds: FeedTracks,
@@ -131,7 +131,7 @@ impl Collector {
                 let board = board.clone();
                 let metrics = metrics.clone();
                 let inspector = inspector.clone();
-                lanes.push(Arc::new(Lane {
+                lanes.push(Arc::new(ClientLane {
                     job,
                     client,
                     client_key,

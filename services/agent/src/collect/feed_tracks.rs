@@ -8,7 +8,7 @@ use larch_types::{Monotonic, Span, Timestamp};
 use tokio::sync::oneshot;
 
 use super::flow::Flow;
-use super::lane::{Lane, Moment};
+use super::lane::{ClientLane, Moment};
 use super::outlet::Outlet;
 use crate::intake::{Entry, FeedKey, FeedRequest};
 use crate::ledger::{Imports, Input, Page, Pairs, Place, Spool, SpooledLine};
@@ -47,7 +47,7 @@ impl FeedTracks {
         Self { tracks: BTreeMap::new(), waiting: VecDeque::new(), stored: Vec::new(), started }
     }
 
-    pub(super) fn restore(&mut self, lane: &Lane, mut page: Page) {
+    pub(super) fn restore(&mut self, lane: &ClientLane, mut page: Page) {
         let place = page.place.take().unwrap_or_default();
         let flow = lane.restore_flow(page);
         let key = FeedKey {
@@ -71,7 +71,7 @@ impl FeedTracks {
     /// Replays, and serves the requests for which all clients have room. Those of one feed keep their order.
     pub(super) fn serve(
         &mut self,
-        lanes: &[Arc<Lane>],
+        lanes: &[Arc<ClientLane>],
         next_id: &mut u64,
         imports: &Imports,
         moment: Moment,
@@ -88,7 +88,7 @@ impl FeedTracks {
         let mut blocked = BTreeSet::new();
         for (key, request) in std::mem::take(&mut self.waiting) {
             let lanes = lanes.iter().filter(|lane| lane.job.name == key.job);
-            let has_room = |lane: &Arc<Lane>| match self.tracks.get(&(key.clone(), lane.client)) {
+            let has_room = |lane: &Arc<ClientLane>| match self.tracks.get(&(key.clone(), lane.client)) {
                 Some(track) => track.flow.accepts_step(&outlets[lane.client], moment.time),
                 None => outlets[lane.client].has_room_for(0),
             };
@@ -154,7 +154,7 @@ impl FeedTracks {
         self.tracks.range_mut((key.clone(), 0)..=(key.clone(), usize::MAX)).map(|(_, track)| track)
     }
 
-    fn track(&mut self, lane: &Lane, key: &FeedKey, next_id: &mut u64) -> &mut FeedTrack {
+    fn track(&mut self, lane: &ClientLane, key: &FeedKey, next_id: &mut u64) -> &mut FeedTrack {
         self.tracks.entry((key.clone(), lane.client)).or_insert_with(|| {
             let flow = lane.new_flow(*next_id, true, key.name.as_bytes());
             *next_id += 1;

@@ -9,7 +9,7 @@ use larch_types::Monotonic;
 use tracing::warn;
 
 use super::flow::Flow;
-use super::lane::{Lane, Moment};
+use super::lane::{ClientLane, Moment};
 use super::outlet::Outlet;
 use super::targets::Access;
 use crate::files::{MissingFile, SavePass, Tail, is_out_of_descriptors, is_unsafe_link, service_name};
@@ -31,7 +31,7 @@ enum Mode {
 }
 
 pub(super) struct FileTrack {
-    pub(super) lane: Arc<Lane>,
+    pub(super) lane: Arc<ClientLane>,
     pub(super) flow: Flow,
     pub(super) tail: Tail,
     /// The labels of the lines, and those of the target from which they were made.
@@ -52,7 +52,7 @@ pub(super) struct FileTrack {
 
 impl FileTrack {
     pub(super) fn new(
-        lane: &Arc<Lane>,
+        lane: &Arc<ClientLane>,
         flow: Flow,
         tail: Tail,
         labels: Option<Pairs>,

@@ -11,7 +11,7 @@ use larch_types::Timestamp;
 use tracing::warn;
 
 use super::file_track::FileTrack;
-use super::lane::{Lane, Moment};
+use super::lane::{ClientLane, Moment};
 use super::neighbours::Neighbours;
 use super::outlet::Outlet;
 use super::targets::{Access, Targets};
@@ -83,7 +83,13 @@ impl FileTracks {
         }
     }
 
-    pub(super) fn restore(&mut self, lane: &Arc<Lane>, mut page: Page, imports: &Imports, moment: Moment) {
+    pub(super) fn restore(
+        &mut self,
+        lane: &Arc<ClientLane>,
+        mut page: Page,
+        imports: &Imports,
+        moment: Moment,
+    ) {
         let mut place = page.place.take().unwrap_or_default();
         let finished = page.finished.take().unwrap_or_default();
         let labels = place.labels.take();
@@ -109,7 +115,7 @@ impl FileTracks {
     /// Applies the patterns to the known paths, and opens the files at new ones.
     pub(super) fn scan(
         &mut self,
-        lanes: &[Arc<Lane>],
+        lanes: &[Arc<ClientLane>],
         origin: &mut Origin<'_>,
         moment: Moment,
         outlets: &mut [Outlet],
@@ -295,7 +301,7 @@ impl Drop for FileTracks {
 /// Gives each file that the patterns match to a track of the lane, or to a new one. Returns those that must wait.
 fn assign_files(
     tracks: &mut Vec<FileTrack>,
-    lane: &Arc<Lane>,
+    lane: &Arc<ClientLane>,
     found: &BTreeMap<PathBuf, Access>,
     origin: &mut Origin<'_>,
     is_first_scan: bool,
@@ -336,7 +342,7 @@ fn assign_files(
 }
 
 fn new_track(
-    lane: &Arc<Lane>,
+    lane: &Arc<ClientLane>,
     path: &Path,
     origin: &mut Origin<'_>,
     starts_at_end: bool,

@@ -27,7 +27,7 @@ pub(crate) struct JobSetup {
     pub(crate) reads_all_rotated: bool,
 }
 
-pub(super) struct Lane {
+pub(super) struct ClientLane {
     pub(super) job: Arc<JobSetup>,
     /// Index of the client, and its name in the ledger.
     pub(super) client: usize,
@@ -46,7 +46,7 @@ pub(super) struct Moment {
     pub(super) time: Timestamp,
 }
 
-impl Lane {
+impl ClientLane {
     /// Whether its tracks report what all clients have in common.
     pub(super) fn is_first(&self) -> bool {
         self.client == 0

@@ -7,13 +7,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use super::file_track::FileTrack;
-use super::lane::{Lane, Moment};
+use super::lane::{ClientLane, Moment};
 use super::targets::Access;
-use crate::files::{Identity, Stat, is_compressed_name, may_be_fresh_copy, origins};
+use crate::files::{FileIdentity, Stat, is_compressed_name, may_be_fresh_copy, origins};
 
 /// The paths of one lane in one scan.
 pub(super) struct Neighbours<'a> {
-    lane: &'a Lane,
+    lane: &'a ClientLane,
     found: &'a BTreeMap<PathBuf, Access>,
     /// The paths that have a track, and its index.
     known: &'a BTreeMap<PathBuf, usize>,
@@ -29,7 +29,7 @@ struct Doubt {
     /// Index of that track.
     base: usize,
     /// The file at the path, if it is no copy of that track's file. It may still be the copy of an earlier content.
-    distinct: Option<Identity>,
+    distinct: Option<FileIdentity>,
 }
 
 /// The path from which a file may have been rotated.
@@ -45,14 +45,14 @@ pub(super) struct Sorting<'a> {
     /// By the path from which they were rotated.
     pub(super) rotated: BTreeMap<PathBuf, Vec<(PathBuf, Stat)>>,
     /// Doubtful tracks, and the file that each may take.
-    pub(super) cleared: Vec<(usize, Identity)>,
+    pub(super) cleared: Vec<(usize, FileIdentity)>,
     /// Files with lines that no track may take yet.
     pub(super) undecided: Vec<PathBuf>,
 }
 
 impl<'a> Neighbours<'a> {
     pub(super) fn new(
-        lane: &'a Lane,
+        lane: &'a ClientLane,
         found: &'a BTreeMap<PathBuf, Access>,
         known: &'a BTreeMap<PathBuf, usize>,
         moment: Moment,
@@ -71,7 +71,7 @@ impl<'a> Neighbours<'a> {
             let Some(base) = neighbours.base_of(path).filter(|base| !base.is_certain) else { continue };
             let Some(index) = known.get(&base.path) else { continue };
             let identity = lane.disk.stat(path).ok().flatten().map(|stat| stat.identity);
-            let is_distinct = |identity: &Identity| {
+            let is_distinct = |identity: &FileIdentity| {
                 !lane.claims.contains(*identity) && !may_be_fresh_copy(path, &base.path, &around)
             };
             let distinct = identity.filter(is_distinct);
@@ -161,6 +161,6 @@ impl<'a> Neighbours<'a> {
 }
 
 /// Only the track of its original reads a compressed file, unless the job decompresses all.
-fn is_archive(lane: &Lane, path: &Path) -> bool {
+fn is_archive(lane: &ClientLane, path: &Path) -> bool {
     lane.job.format.compression.is_none() && is_compressed_name(path)
 }

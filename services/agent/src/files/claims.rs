@@ -7,35 +7,35 @@ use std::sync::Arc;
 use larch_types::Monotonic;
 use parking_lot::Mutex;
 
-use super::disk::Identity;
+use super::disk::FileIdentity;
 
 /// The other name of a file, and when a pattern last matched it.
 type Sighting = Arc<Mutex<Option<(PathBuf, Monotonic)>>>;
 
 /// Clones share the claims.
 #[derive(Clone, Default)]
-pub(crate) struct Claims(Arc<Mutex<BTreeMap<Identity, Sighting>>>);
+pub(crate) struct Claims(Arc<Mutex<BTreeMap<FileIdentity, Sighting>>>);
 
 /// Dropping it releases the file.
 pub(super) struct Claim {
     claims: Claims,
-    identity: Identity,
+    identity: FileIdentity,
     sighting: Sighting,
 }
 
 impl Claims {
-    pub(super) fn claim(&self, identity: Identity) -> Claim {
+    pub(super) fn claim(&self, identity: FileIdentity) -> Claim {
         let sighting = Sighting::default();
         self.0.lock().insert(identity, Arc::clone(&sighting));
         Claim { claims: self.clone(), identity, sighting }
     }
 
-    pub(crate) fn contains(&self, identity: Identity) -> bool {
+    pub(crate) fn contains(&self, identity: FileIdentity) -> bool {
         self.0.lock().contains_key(&identity)
     }
 
     /// Tells the owner of a file that a pattern matches it at this path. Returns whether it has an owner.
-    pub(crate) fn sight(&self, identity: Identity, path: &Path, now: Monotonic) -> bool {
+    pub(crate) fn sight(&self, identity: FileIdentity, path: &Path, now: Monotonic) -> bool {
         self.0.lock().get(&identity).map(|sighting| *sighting.lock() = Some((path.to_owned(), now))).is_some()
     }
 }

@@ -19,14 +19,14 @@ use super::links::{self, RealPath};
 use crate::ledger::Link;
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Identity {
+pub(crate) struct FileIdentity {
     pub(crate) device: u64,
     pub(crate) inode: u64,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Stat {
-    pub(crate) identity: Identity,
+    pub(crate) identity: FileIdentity,
     pub(crate) size: u64,
     /// Nanoseconds since 1970.
     pub(crate) modified: i64,
@@ -196,7 +196,7 @@ fn stat_of(metadata: &Metadata) -> Stat {
     let created = metadata.created().ok().and_then(|time| time.duration_since(UNIX_EPOCH).ok());
     Stat {
         created: created.map_or(0, |since| since.as_nanos() as i64),
-        identity: Identity { device: metadata.dev(), inode: metadata.ino() },
+        identity: FileIdentity { device: metadata.dev(), inode: metadata.ino() },
         size: metadata.len(),
         modified: metadata.mtime().saturating_mul(1_000_000_000).saturating_add(metadata.mtime_nsec()),
         is_deleted: metadata.nlink() == 0,

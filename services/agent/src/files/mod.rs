@@ -18,7 +18,7 @@ pub(crate) use claims::Claims;
 pub(crate) use content::Compression;
 #[cfg(test)]
 pub(crate) use disk::{DirEntry, EntryKind, Handle};
-pub(crate) use disk::{Disk, Identity, OsDisk, Stat, is_out_of_descriptors};
+pub(crate) use disk::{Disk, FileIdentity, OsDisk, Stat, is_out_of_descriptors};
 pub(crate) use format::{Format, lines};
 #[cfg(test)]
 pub(crate) use links::RealPath;

@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use super::candidate::{Candidate, has_time_of, may_be_copy};
 use super::claims::Claims;
 use super::content::{Compression, Content};
-use super::disk::{Disk, EntryKind, Identity, Stat, is_missing, is_out_of_descriptors};
+use super::disk::{Disk, EntryKind, FileIdentity, Stat, is_missing, is_out_of_descriptors};
 use super::format::Format;
 use super::links::RealPath;
 use super::mark;
@@ -65,7 +65,7 @@ pub(super) struct Search<'a> {
     pub(super) matched_names: &'a BTreeSet<&'a OsStr>,
     pub(super) finished: &'a [Mark],
     /// Compressed files that expand too much. They are not opened again until they change.
-    pub(super) oversized: &'a BTreeMap<Identity, Stat>,
+    pub(super) oversized: &'a BTreeMap<FileIdentity, Stat>,
     /// Older files were rotated before the known ones.
     pub(super) modified: i64,
 }
@@ -211,7 +211,7 @@ impl Search<'_> {
         let open = files.iter().filter(|file| file.content.is_some());
         let mut seen: BTreeSet<_> =
             open.map(|file| file.stat).chain(live.map(|live| live.stat)).map(|stat| stat.identity).collect();
-        let listed: BTreeSet<Identity> = siblings.iter().map(|sibling| sibling.stat.identity).collect();
+        let listed: BTreeSet<FileIdentity> = siblings.iter().map(|sibling| sibling.stat.identity).collect();
         let paths: BTreeSet<&OsStr> = siblings.iter().map(|sibling| sibling.path.as_os_str()).collect();
         let inodes: BTreeSet<u64> = files.iter().map(|file| file.state.mark.inode).collect();
         let finished: BTreeSet<u64> = self.finished.iter().map(|mark| mark.inode).collect();
@@ -382,7 +382,7 @@ fn find_finished(missing: &[Mark], others: &mut [Candidate]) {
 /// ids of the files that have one.
 fn drop_copies_of_vanished(
     files: &mut [TrackedFile],
-    present: &BTreeSet<Identity>,
+    present: &BTreeSet<FileIdentity>,
     others: &mut Vec<Candidate>,
 ) -> Vec<u64> {
     let mut copied = Vec::new();

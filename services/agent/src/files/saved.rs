@@ -11,11 +11,11 @@ use larch_wal::{Dir, DirFile, FileName};
 use parking_lot::Mutex;
 
 use super::content::Content;
-use super::disk::{Handle, Identity, Stat};
+use super::disk::{FileIdentity, Handle, Stat};
 use super::mark::{HEAD_BYTES, TAIL_BYTES};
 
 /// No file on a disk has this identity.
-pub(super) const SAVED: Identity = Identity { device: u64::MAX, inode: 0 };
+pub(super) const SAVED: FileIdentity = FileIdentity { device: u64::MAX, inode: 0 };
 
 /// Rests leave this much of the disk to the ledger, which is several times its usual size.
 const RESERVE_BYTES: u64 = 64 << 20;

@@ -8,7 +8,7 @@ use std::time::Duration;
 use larch_types::Monotonic;
 
 use super::chunk::Chunk;
-use super::verdict::Verdict;
+use super::verdict::PushVerdict;
 
 /// No burst size is smaller. Halving further would only slow down the recovery.
 pub(super) const MIN_LIMITED_BYTES: usize = 1 << 10;
@@ -143,17 +143,17 @@ impl TenantQueue {
     }
 
     /// Puts a failed batch back. Either its stream or the whole tenant waits.
-    pub(super) fn postpone(&mut self, batch: Batch, retry: Retry, verdict: Verdict) {
+    pub(super) fn postpone(&mut self, batch: Batch, retry: Retry, verdict: PushVerdict) {
         // A push above the burst size of a rate limit never succeeds.
         let may_be_too_large = retry.failures > 1 && batch.bytes > MIN_LIMITED_BYTES;
-        if verdict == Verdict::StreamLimited {
+        if verdict == PushVerdict::StreamLimited {
             let stream = batch.parts.first().and_then(|part| self.streams.get_mut(&part.stream));
             if let Some(stream) = stream.filter(|_| may_be_too_large) {
                 stream.batch_bytes = batch.bytes / 2;
             }
             return self.put_back(batch, Some(retry));
         }
-        if verdict == Verdict::RateLimited && may_be_too_large {
+        if verdict == PushVerdict::RateLimited && may_be_too_large {
             self.batch_bytes = batch.bytes / 2;
         }
         self.retry = retry;

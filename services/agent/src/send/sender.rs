@@ -18,7 +18,7 @@ use super::chunk::{Chunk, write_stream};
 use super::endpoint::Transport;
 use super::queue::{Batch, MIN_LIMITED_BYTES, Retry, TenantQueue};
 use super::settings::ClientSettings;
-use super::verdict::{Verdict, describe, refused_rows};
+use super::verdict::{PushVerdict, describe, refused_rows};
 use crate::connection::Url;
 use crate::metrics::ClientMetrics;
 
@@ -190,13 +190,13 @@ impl Sender {
             .with([&status, host])
             .observe_duration(self.env.clock.monotonic().since(start));
         metrics.encoded_bytes.with([host]).add(body_bytes);
-        let verdict = Verdict::of(&answer);
-        if verdict == Verdict::Accepted {
+        let verdict = PushVerdict::of(&answer);
+        if verdict == PushVerdict::Accepted {
             metrics.sent_bytes.with([host]).add(body_bytes);
         } else {
             self.warn(&tenant, status, verdict, &answer);
         }
-        if verdict == Verdict::TooLarge && batch.rows <= 1 {
+        if verdict == PushVerdict::TooLarge && batch.rows <= 1 {
             self.warn_of_dropped_line(&tenant, &batch);
         }
         self.warn_of_large_line(&tenant, &queue, &batch, verdict);
@@ -224,7 +224,7 @@ impl Sender {
         tenant: &str,
         queue: &mut TenantQueue,
         batch: Batch,
-        verdict: Verdict,
+        verdict: PushVerdict,
         answer: &Result<Response<Bytes>, String>,
     ) {
         let host = self.outbox.host.as_str();
@@ -233,9 +233,9 @@ impl Sender {
             let bytes = batch.bytes as u64 * rows / batch.rows.max(1);
             self.metrics.count_dropped([host, tenant, reason], rows, bytes);
         };
-        let is_limited = matches!(verdict, Verdict::RateLimited | Verdict::StreamLimited);
+        let is_limited = matches!(verdict, PushVerdict::RateLimited | PushVerdict::StreamLimited);
         match verdict {
-            Verdict::Accepted => {
+            PushVerdict::Accepted => {
                 self.metrics.sent_entries.with([host]).add(batch.rows);
                 let grown = queue.batch_bytes + queue.batch_bytes.div_ceil(16);
                 queue.batch_bytes = grown.min(settings.batchsize.as_usize());
@@ -243,27 +243,27 @@ impl Sender {
                     info!(host, tenant, attempts = queue.retry.failures + 1, "pushes succeed again");
                 }
             }
-            Verdict::Blocked => self.metrics.count_blocked([host, tenant], batch.rows),
-            Verdict::Refused => {
+            PushVerdict::Blocked => self.metrics.count_blocked([host, tenant], batch.rows),
+            PushVerdict::Refused => {
                 let text = answer.as_ref().map(|response| String::from_utf8_lossy(response.body()));
                 let refused = refused_rows(&text.unwrap_or_default()).unwrap_or(u64::MAX).min(batch.rows);
                 give_up("ingester_error", refused);
                 self.metrics.sent_entries.with([host]).add(batch.rows - refused);
             }
-            Verdict::NotGranted(refused) => {
+            PushVerdict::NotGranted(refused) => {
                 give_up("not_granted", refused.min(batch.rows));
                 self.metrics.sent_entries.with([host]).add(batch.rows.saturating_sub(refused));
             }
-            Verdict::TooLarge if batch.rows <= 1 => give_up("line_too_long", batch.rows),
-            Verdict::TooLarge => {
+            PushVerdict::TooLarge if batch.rows <= 1 => give_up("line_too_long", batch.rows),
+            PushVerdict::TooLarge => {
                 queue.batch_bytes = batch.bytes.div_ceil(2);
                 return queue.put_back(batch, None);
             }
-            Verdict::StreamLimited if batch.parts.len() > 1 && !settings.drop_rate_limited_batches => {
+            PushVerdict::StreamLimited if batch.parts.len() > 1 && !settings.drop_rate_limited_batches => {
                 return queue.put_back(batch, Some(Retry::default()));
             }
-            Verdict::RateLimited | Verdict::StreamLimited | Verdict::Failed => {
-                let is_of_stream = verdict == Verdict::StreamLimited;
+            PushVerdict::RateLimited | PushVerdict::StreamLimited | PushVerdict::Failed => {
+                let is_of_stream = verdict == PushVerdict::StreamLimited;
                 let earlier = if is_of_stream { queue.retry_of_stream(&batch) } else { Some(queue.retry) };
                 let retry = self.after_failure(earlier.unwrap_or_default());
                 let is_exhausted = (1..=retry.failures).contains(&settings.backoff_config.max_retries);
@@ -294,16 +294,17 @@ impl Sender {
         &mut self,
         tenant: &str,
         status: String,
-        verdict: Verdict,
+        verdict: PushVerdict,
         answer: &Result<Response<Bytes>, String>,
     ) {
-        let kind = if matches!(verdict, Verdict::NotGranted(_)) { "not granted".to_owned() } else { status };
+        let kind =
+            if matches!(verdict, PushVerdict::NotGranted(_)) { "not granted".to_owned() } else { status };
         let throttle = self.warnings.entry(kind).or_insert_with(|| Throttle::new(1, WARNING_PERIOD));
         let Some(suppressed) = throttle.admit(self.env.clock.monotonic()) else { return };
         let host = self.outbox.host.as_str();
         let error = describe(answer);
         match verdict {
-            Verdict::Refused | Verdict::NotGranted(_) | Verdict::Blocked => {
+            PushVerdict::Refused | PushVerdict::NotGranted(_) | PushVerdict::Blocked => {
                 warn!(host, tenant, error, suppressed, "the server refused lines; they are dropped");
             }
             _ => warn!(host, tenant, error, suppressed, "a push failed"),
@@ -327,10 +328,10 @@ impl Sender {
     }
 
     /// Servers other than Larch do not say that a push is above the burst size, so nothing proves that it cannot pass.
-    fn warn_of_large_line(&mut self, tenant: &str, queue: &TenantQueue, batch: &Batch, verdict: Verdict) {
+    fn warn_of_large_line(&mut self, tenant: &str, queue: &TenantQueue, batch: &Batch, verdict: PushVerdict) {
         let (retry, limit) = match verdict {
-            Verdict::RateLimited => (queue.retry, "ingestion_burst_size_mb"),
-            Verdict::StreamLimited => {
+            PushVerdict::RateLimited => (queue.retry, "ingestion_burst_size_mb"),
+            PushVerdict::StreamLimited => {
                 (queue.retry_of_stream(batch).unwrap_or_default(), "per_stream_rate_limit_burst")
             }
             _ => return,

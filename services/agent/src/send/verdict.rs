@@ -7,7 +7,7 @@ use http::Response;
 const ABOVE_BURST: &str = "; this is above the burst size, so send less at once";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Verdict {
+pub(super) enum PushVerdict {
     Accepted,
     /// The tenant's pushes are blocked on purpose.
     Blocked,
@@ -24,7 +24,7 @@ pub(super) enum Verdict {
     Failed,
 }
 
-impl Verdict {
+impl PushVerdict {
     pub(super) fn of(answer: &Result<Response<Bytes>, String>) -> Self {
         let Ok(response) = answer else { return Self::Failed };
         match response.status().as_u16() {

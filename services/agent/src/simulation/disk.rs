@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use rustix::io::Errno;
 
 use crate::collect::Control;
-use crate::files::{DirEntry, Disk, EntryKind, Handle, Identity, RealPath, Stat};
+use crate::files::{DirEntry, Disk, EntryKind, FileIdentity, Handle, RealPath, Stat};
 use crate::ledger::Link;
 
 pub(super) struct SimDisk {
@@ -173,7 +173,7 @@ impl SimDisk {
             let count = state.inodes.len().max(index + 1);
             state.inodes.resize(count, Weak::new());
             state.inodes[index] = Arc::downgrade(&file);
-            file.0.lock().0.identity = Identity { device: 1, inode: index as u64 + 1 };
+            file.0.lock().0.identity = FileIdentity { device: 1, inode: index as u64 + 1 };
             file.0.lock().0.created = self.clock.now().nanos();
             state.names.insert(path.into(), file);
             state.watcher.iter().for_each(|watcher| watcher.notify_event());

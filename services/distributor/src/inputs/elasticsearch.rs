@@ -28,7 +28,7 @@ const ITEMS_PER_PIECE: usize = 1_000;
 /// Size limit for the reason of an item. It fits a message with usual labels.
 const MAX_REASON_BYTES: usize = 1 << 10;
 
-type Segments = Path<Vec<String>>;
+type PathSegments = Path<Vec<String>>;
 
 pub(super) fn routes(input: Input) -> Router {
     Router::new()
@@ -57,7 +57,7 @@ async fn warn_of_pipeline(uri: Uri, mut response: Response) -> Response {
     response
 }
 
-async fn bulk(State(input): State<Arc<Input>>, Path(segments): Segments, request: Request) -> Response {
+async fn bulk(State(input): State<Arc<Input>>, Path(segments): PathSegments, request: Request) -> Response {
     let index = segments.first().map_or("", String::as_str);
     match push(&input, request, RecordFormat::Bulk, index, "").await {
         Ok(receipt) => list_items(receipt),
@@ -66,7 +66,11 @@ async fn bulk(State(input): State<Arc<Input>>, Path(segments): Segments, request
 }
 
 /// Before version 8, a path has the type of its document in place of `_doc`.
-async fn document(State(input): State<Arc<Input>>, Path(segments): Segments, request: Request) -> Response {
+async fn document(
+    State(input): State<Arc<Input>>,
+    Path(segments): PathSegments,
+    request: Request,
+) -> Response {
     let [index, kind, id] = [0, 1, 2].map(|place| segments.get(place).map_or("", String::as_str));
     let is_other_api =
         index.starts_with('_') || (kind.starts_with('_') && !["_doc", "_create"].contains(&kind));

@@ -1,4 +1,4 @@
-//! Sends one attempt to its replicas. The verdict comes as soon as it is certain; slower calls finish in the background.
+//! Sends one attempt to its replicas. The result comes as soon as it is certain; slower calls finish in the background.
 
 use std::collections::BTreeSet;
 use std::pin::pin;
@@ -22,7 +22,7 @@ use super::shortage::Failures;
 const SLOW_AFTER: Duration = Duration::from_millis(1500);
 
 /// The primary's outcome for each stream.
-pub(super) type Verdict = Result<Vec<StreamOutcome>, AttemptFailure>;
+pub(super) type AttemptResult = Result<Vec<StreamOutcome>, AttemptFailure>;
 
 #[derive(Debug)]
 pub(super) enum AttemptFailure {
@@ -57,13 +57,13 @@ struct Tally {
 impl AttemptCall {
     /// # Cancel safety
     /// The calls go on.
-    pub(super) async fn send(self, ingesters: &Arc<Ingesters>) -> Verdict {
-        let (sender, verdict) = oneshot::channel();
+    pub(super) async fn send(self, ingesters: &Arc<Ingesters>) -> AttemptResult {
+        let (sender, result) = oneshot::channel();
         ingesters.spawn("distributor-attempt", self.run(Arc::clone(ingesters), sender));
-        verdict.await.unwrap_or_else(|_| Err(AttemptFailure::Final(not_running())))
+        result.await.unwrap_or_else(|_| Err(AttemptFailure::Final(not_running())))
     }
 
-    async fn run(self, ingesters: Arc<Ingesters>, sender: oneshot::Sender<Verdict>) {
+    async fn run(self, ingesters: Arc<Ingesters>, sender: oneshot::Sender<AttemptResult>) {
         let mut calls = FuturesUnordered::new();
         for replica in &self.replicas {
             let call = ingesters.replicate(replica, self.context.clone(), self.attempt.clone());
@@ -73,19 +73,19 @@ impl AttemptCall {
             if self.has_spare { tokio::time::sleep(SLOW_AFTER).await } else { pending().await }
         });
         let mut tally = Tally::default();
-        let verdict = loop {
+        let result = loop {
             let Either::Left((Some((node, response)), _)) = select(calls.next(), &mut slow).await else {
                 break Err(self.give_up(&ingesters, &tally));
             };
-            if let Some(verdict) = self.count(&mut tally, node, response) {
-                break verdict;
+            if let Some(result) = self.count(&mut tally, node, response) {
+                break result;
             }
         };
         let accepted =
-            verdict.iter().flatten().zip(&self.rows).filter(|(outcome, _)| outcome.refusal.is_none());
+            result.iter().flatten().zip(&self.rows).filter(|(outcome, _)| outcome.refusal.is_none());
         let acknowledged_rows: u64 = accepted.map(|(_, rows)| rows).sum();
         // The client may be gone.
-        drop(sender.send(verdict));
+        drop(sender.send(result));
         while let Some((node, response)) = calls.next().await {
             self.count(&mut tally, node, response);
         }
@@ -97,13 +97,13 @@ impl AttemptCall {
         }
     }
 
-    /// Adds a response. Returns the verdict if it is certain.
+    /// Adds a response. Returns the result if it is certain.
     fn count(
         &self,
         tally: &mut Tally,
         node: NodeId,
         response: Result<ReplicateResponse, CallError>,
-    ) -> Option<Verdict> {
+    ) -> Option<AttemptResult> {
         let is_primary = node == self.attempt.primary;
         let needed = quorum(self.factor);
         let outcomes = match response {
@@ -122,7 +122,7 @@ impl AttemptCall {
             Ok(outcomes) => {
                 tally.stored.insert(node);
                 tally.outcomes = tally.outcomes.take().or(outcomes);
-                // No verdict before the primary has answered: only it applies limits and serves the rows. Backups alone
+                // No result before the primary has answered: only it applies limits and serves the rows. Backups alone
                 // could form a quorum, but queries would not read their copies while the primary answers.
                 let is_refused = tally.outcomes.as_ref()?.iter().all(|outcome| outcome.refusal.is_some());
                 tally.outcomes.take_if(|_| is_refused || tally.stored.len() >= needed).map(Ok)

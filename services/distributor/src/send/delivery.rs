@@ -9,7 +9,7 @@ use larch_ring::{Candidate, quorum, shuffle_shard};
 use larch_rpc::{CallContext, CallError, Deadline, TenantContext};
 use larch_types::{ErrorKind, NodeId};
 
-use super::attempt::{AttemptCall, AttemptFailure, Verdict, not_running};
+use super::attempt::{AttemptCall, AttemptFailure, AttemptResult, not_running};
 use super::place::{Part, Share, place};
 use super::shortage::{self, Failures};
 use super::{Origin, SendResult, Sender, line_bytes};
@@ -51,7 +51,7 @@ struct Round {
 struct ShareResult {
     /// For another round. Empty without a cluster, where no other ingester exists.
     streams: Vec<AppendStream>,
-    verdict: Verdict,
+    result: AttemptResult,
 }
 
 impl<'a> Delivery<'a> {
@@ -155,13 +155,13 @@ impl<'a> Delivery<'a> {
         let request = AppendRequest { streams, ..self.head.clone() };
         if self.is_single_process(&round.view) {
             let outcomes = ingesters.append(&replicas[0], context, request).await?;
-            return Ok(ShareResult { streams: Vec::new(), verdict: Ok(outcomes) });
+            return Ok(ShareResult { streams: Vec::new(), result: Ok(outcomes) });
         }
         let (request, attempt) = self.pack(round, &nodes, request).await?;
         let rows = request.streams.iter().map(|stream| stream.entries.len() as u64).collect();
         let factor = host.settings.common.replication_factor;
         let call = AttemptCall { context, attempt, replicas, rows, factor, has_spare: round.has_spare };
-        Ok(ShareResult { streams: request.streams, verdict: call.send(ingesters).await })
+        Ok(ShareResult { streams: request.streams, result: call.send(ingesters).await })
     }
 
     /// Whether the only ingester is in this process, so that rows need no compression and no attempt.
@@ -199,7 +199,7 @@ impl<'a> Delivery<'a> {
     /// Notes the result for the streams at these places of the push.
     fn record(&mut self, places: Vec<usize>, result: Result<ShareResult, CallError>, is_first_round: bool) {
         match result {
-            Ok(ShareResult { verdict: Ok(outcomes), .. }) => {
+            Ok(ShareResult { result: Ok(outcomes), .. }) => {
                 for (place, outcome) in places.into_iter().zip(outcomes) {
                     if let Some(refusal) = outcome.refusal {
                         self.fail(place, refusal.into(), outcome.reason);
@@ -214,13 +214,13 @@ impl<'a> Delivery<'a> {
                     }
                 }
             }
-            Ok(ShareResult { verdict: Err(AttemptFailure::Retry { error, without }), streams }) => {
+            Ok(ShareResult { result: Err(AttemptFailure::Retry { error, without }), streams }) => {
                 let parts = places.into_iter().zip(streams).map(|(place, stream)| Part { place, stream });
                 self.pending.extend(parts);
                 self.failures.extend(without);
                 self.last_error = Some(error);
             }
-            Ok(ShareResult { verdict: Err(AttemptFailure::Final(error)), .. }) | Err(error) => {
+            Ok(ShareResult { result: Err(AttemptFailure::Final(error)), .. }) | Err(error) => {
                 places.into_iter().for_each(|place| self.fail(place, error.clone(), None));
             }
         }

@@ -23,10 +23,10 @@ const MAX_SEQUENCES: usize = 256;
 
 pub(super) struct Tenants {
     env: Env,
-    known: Mutex<HashMap<TenantId, Tenant>>,
+    known: Mutex<HashMap<TenantId, TenantTraffic>>,
 }
 
-struct Tenant {
+struct TenantTraffic {
     window_start: Monotonic,
     window_bytes: usize,
     /// Bytes of the previous window.
@@ -72,13 +72,13 @@ impl Tenants {
         })
     }
 
-    fn with<T>(&self, tenant: &TenantId, work: impl FnOnce(&mut Tenant, Monotonic) -> T) -> T {
+    fn with<T>(&self, tenant: &TenantId, work: impl FnOnce(&mut TenantTraffic, Monotonic) -> T) -> T {
         let now = self.env.clock.monotonic();
         let mut known = self.known.lock();
         if known.len() > MAX_TENANTS {
             known.clear();
         }
-        let new = || Tenant {
+        let new = || TenantTraffic {
             window_start: now,
             window_bytes: 0,
             previous_bytes: 0,

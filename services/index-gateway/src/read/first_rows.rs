@@ -19,7 +19,7 @@ use super::open::open_segment;
 use crate::reader::{OpenSegment, PARALLEL_SEGMENTS, SegmentReader};
 
 /// Segments that can contain the first rows, and the time range of these rows.
-pub(crate) struct FirstRows<'e> {
+pub(crate) struct FirstSegments<'e> {
     pub(crate) segments: Vec<OpenSegment<'e>>,
     pub(crate) range: (Timestamp, Timestamp),
 }
@@ -31,7 +31,7 @@ pub(crate) async fn find<'e>(
     entries: &'e [SegmentEntry],
     direction: Direction,
     limit: NonZeroU64,
-) -> Result<FirstRows<'e>, CallError> {
+) -> Result<FirstSegments<'e>, CallError> {
     let order = Order { direction, range: reader.selection.range() };
     let mut waiting: Vec<&SegmentEntry> = entries.iter().collect();
     // Sorted in reverse, so that `pop` returns the next segment.
@@ -61,7 +61,7 @@ pub(crate) async fn find<'e>(
     }
     opened.retain(|segment| bound <= Some(order.first_of(segment.entry)));
     opened.sort_by_key(|segment| segment.entry.id);
-    Ok(FirstRows { segments: opened, range: order.range_from(bound) })
+    Ok(FirstSegments { segments: opened, range: order.range_from(bound) })
 }
 
 /// Order of the result. Timestamps map to ranks; rows with a higher rank come first.

@@ -46,19 +46,11 @@ struct Cell {
     rows: u64,
     bytes: u64,
     digest: u64,
-    levels: Vec<LevelRows>,
+    levels: Vec<LevelCount>,
     first: i64,
     last: i64,
     /// Whether the metadata of a row has one of the query's labels. The querier then must read the rows of the cell.
     is_gap: bool,
-}
-
-/// Rows of one level in a cell.
-struct LevelRows {
-    /// Index in [`Levels`]; `None` for rows without a level.
-    level: Option<u32>,
-    rows: u64,
-    bytes: u64,
 }
 
 /// The levels of one source, numbered.
@@ -186,7 +178,7 @@ impl Counter<'_> {
             if let Some(row_levels) = row_levels
                 && let LevelIndex::Level(level) = levels.index(row_levels.get(row))
             {
-                cell.count_level(&LevelRows { level, rows: 1, bytes });
+                cell.count_level(&LevelCount { level, rows: 1, bytes });
             }
         }
         Ok(())
@@ -208,13 +200,13 @@ impl Cell {
         Self { stream, end, rows: 0, bytes: 0, digest: 0, levels, first: time, last: time, is_gap: false }
     }
 
-    fn count_level(&mut self, other: &LevelRows) {
+    fn count_level(&mut self, other: &LevelCount) {
         match self.levels.iter_mut().find(|known| known.level == other.level) {
             Some(known) => {
                 known.rows += other.rows;
                 known.bytes += other.bytes;
             }
-            None => self.levels.push(LevelRows { ..*other }),
+            None => self.levels.push(*other),
         }
     }
 
@@ -281,12 +273,6 @@ impl Batches {
             batch.gaps.push(HistogramGap { stream, start: at(end - self.width), end: at(end), rows });
             return;
         }
-        let mut counts: Vec<LevelCount> = Vec::with_capacity(levels.len());
-        counts.extend(levels.into_iter().map(|of| LevelCount {
-            level: of.level,
-            rows: of.rows,
-            bytes: of.bytes,
-        }));
         batch.cells.push(HistogramCell {
             stream,
             source: 0,
@@ -294,7 +280,7 @@ impl Batches {
             rows,
             bytes,
             digest: Some(digest),
-            levels: counts,
+            levels,
             first: at(first),
             last: at(last),
         });

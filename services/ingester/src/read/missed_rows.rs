@@ -27,7 +27,7 @@ const MAX_WAIT: Duration = Duration::from_secs(10);
 const ROW_BYTES: usize = 128;
 
 /// The records after `from`, up to and including `upto`.
-pub(super) struct Gap {
+pub(super) struct TailGap {
     pub(super) tenant: TenantId,
     pub(super) filter: Arc<TailFilter>,
     pub(super) from: WalPosition,
@@ -40,7 +40,7 @@ pub(super) fn unknown_rows(position: WalPosition) -> TailEvent {
 }
 
 /// Returns events that cover the gap.
-pub(super) async fn read(shared: Arc<Shared>, gap: Gap, turns: Arc<FairQueue>) -> Vec<TailEvent> {
+pub(super) async fn read(shared: Arc<Shared>, gap: TailGap, turns: Arc<FairQueue>) -> Vec<TailEvent> {
     let upto = gap.upto;
     let Ok(turn) = tokio::time::timeout(MAX_WAIT, turns.turn(&gap.tenant)).await else {
         return vec![unknown_rows(upto)];

@@ -61,12 +61,12 @@ struct Merge {
     /// Chunks that are not open yet. The next one is last.
     unopened: Vec<UnopenedChunk>,
     /// The remaining matching rows of each open chunk. The next one is last. `None` after the last row.
-    open: Vec<Option<Vec<RowPlace>>>,
+    open: Vec<Option<Vec<RowSortKey>>>,
     /// The next row of each open chunk.
-    heads: BinaryHeap<Head>,
+    heads: BinaryHeap<MergeHead>,
     streams: Streams,
     /// Rows of one stream with the same time, without duplicates. The next one is last.
-    ties: Vec<Head>,
+    ties: Vec<MergeHead>,
     /// How many rows the limit still allows.
     remaining: u64,
     /// Time of the last row that was sent.
@@ -83,7 +83,7 @@ struct UnopenedChunk {
 
 /// The sort key of a row, and its place in its chunk.
 #[derive(Debug, Clone, Copy)]
-struct RowPlace {
+struct RowSortKey {
     time: i64,
     order: StreamOrder,
     /// Number of the stream in [`Streams`].
@@ -93,8 +93,8 @@ struct RowPlace {
 }
 
 #[derive(Clone)]
-struct Head {
-    place: RowPlace,
+struct MergeHead {
+    place: RowSortKey,
     source: usize,
     chunk: Arc<OpenChunk>,
     /// Index of the chunk in `Merge::open`.
@@ -118,7 +118,7 @@ struct Stream {
 }
 
 /// A backward query reverses the order of times and of pushes, but not the order of streams.
-fn compare(a: &RowPlace, b: &RowPlace, direction: Direction) -> Ordering {
+fn compare(a: &RowSortKey, b: &RowSortKey, direction: Direction) -> Ordering {
     let forward = direction == Direction::Forward;
     let mirrored = |order: Ordering| if forward { order } else { order.reverse() };
     mirrored(a.time.cmp(&b.time))
@@ -196,7 +196,7 @@ impl Merge {
         Ok(batch.finish())
     }
 
-    async fn next_row(&mut self) -> Result<Option<Head>, CallError> {
+    async fn next_row(&mut self) -> Result<Option<MergeHead>, CallError> {
         if let Some(head) = self.ties.pop() {
             return Ok(Some(head));
         }
@@ -206,7 +206,7 @@ impl Merge {
         }
         let time = first.place.time;
         let stream = first.place.stream;
-        let is_tie = |head: &Head| (head.place.time, head.place.stream) == (time, stream);
+        let is_tie = |head: &MergeHead| (head.place.time, head.place.stream) == (time, stream);
         let mut ties = vec![first];
         loop {
             if self.must_open() {
@@ -222,7 +222,7 @@ impl Merge {
     }
 
     /// Removes copies of the same row; the one with the smallest stamp stays. The next row is last in the result.
-    fn deduplicate(&mut self, mut ties: Vec<Head>) -> Result<Vec<Head>, CallError> {
+    fn deduplicate(&mut self, mut ties: Vec<MergeHead>) -> Result<Vec<MergeHead>, CallError> {
         if ties.len() > 1 {
             ties.sort_by_key(|head| head.place.stamp);
             let mut seen = HashSet::with_capacity(ties.len());
@@ -240,7 +240,7 @@ impl Merge {
         Ok(ties)
     }
 
-    fn identity(&mut self, head: &Head) -> Result<RowIdentity, CallError> {
+    fn identity(&mut self, head: &MergeHead) -> Result<RowIdentity, CallError> {
         let id = self.streams.known[head.place.stream as usize].id;
         let row = head.place.row as usize;
         let identity = |chunk: &OpenChunk, decoder: &mut Decoder| -> Result<RowIdentity, ReadError> {
@@ -252,7 +252,7 @@ impl Merge {
             .map_err(|error| self.sources[head.source].source.unreadable(&error))
     }
 
-    async fn next_head(&mut self) -> Result<Option<Head>, CallError> {
+    async fn next_head(&mut self) -> Result<Option<MergeHead>, CallError> {
         // Without this check, every row would wait for a future.
         if self.must_open() {
             self.open_due_chunks().await?;
@@ -261,10 +261,10 @@ impl Merge {
     }
 
     /// Takes the next row of all open chunks.
-    fn take_head(&mut self) -> Option<Head> {
+    fn take_head(&mut self) -> Option<MergeHead> {
         let head = self.heads.pop()?;
         match self.open[head.slot].as_mut()?.pop() {
-            Some(place) => self.heads.push(Head { place, ..head.clone() }),
+            Some(place) => self.heads.push(MergeHead { place, ..head.clone() }),
             None => self.open[head.slot] = None,
         }
         Some(head)
@@ -290,7 +290,7 @@ impl Merge {
             if let Some(place) = rows.pop() {
                 let source = next.source;
                 let slot = self.open.len();
-                self.heads.push(Head { place, source, chunk, slot, direction });
+                self.heads.push(MergeHead { place, source, chunk, slot, direction });
                 self.open.push(Some(rows));
             }
             // Searching a chunk takes about as long as sending some hundred rows.
@@ -314,7 +314,7 @@ impl Merge {
         chunk: &Chunk,
         source: usize,
         visible: Vec<Part>,
-    ) -> Result<Vec<RowPlace>, CallError> {
+    ) -> Result<Vec<RowSortKey>, CallError> {
         let mut matching = Vec::new();
         let selected = &self.sources[source];
         if visible.is_empty() {
@@ -351,7 +351,7 @@ impl Merge {
             let Some(stamp) = stamps.get(row as usize) else { continue };
             let stream = self.streams.number(&selected.source, source, stream)?;
             let order = self.streams.known[stream as usize].order;
-            matching.push(RowPlace { time, order, stream, stamp, row });
+            matching.push(RowSortKey { time, order, stream, stamp, row });
         }
         Ok(matching)
     }
@@ -387,26 +387,26 @@ impl Streams {
     }
 }
 
-impl Ord for Head {
+impl Ord for MergeHead {
     /// The heap returns the greatest head first, so the next row is the greatest.
     fn cmp(&self, other: &Self) -> Ordering {
         compare(&other.place, &self.place, self.direction).then_with(|| other.slot.cmp(&self.slot))
     }
 }
 
-impl PartialOrd for Head {
+impl PartialOrd for MergeHead {
     fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
         Some(self.cmp(other))
     }
 }
 
-impl PartialEq for Head {
+impl PartialEq for MergeHead {
     fn eq(&self, other: &Self) -> bool {
         self.cmp(other) == Ordering::Equal
     }
 }
 
-impl Eq for Head {}
+impl Eq for MergeHead {}
 
 /// A batch that is being filled. Rows refer to shared texts by number.
 #[derive(Default)]
@@ -425,7 +425,7 @@ impl BatchBuilder {
     fn push(
         &mut self,
         chunk: &OpenChunk,
-        place: RowPlace,
+        place: RowSortKey,
         streams: &Streams,
         decoder: &mut Decoder,
     ) -> Result<(), ReadError> {

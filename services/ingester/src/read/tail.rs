@@ -13,7 +13,7 @@ use larch_store::is_costly;
 use larch_types::{Monotonic, NodeId, TenantId};
 use tokio::sync::watch;
 
-use super::missed_rows::{self, Gap, unknown_rows};
+use super::missed_rows::{self, TailGap, unknown_rows};
 use crate::selection::{compile_needles, compile_selection};
 use crate::shared::Shared;
 use crate::tenants::Tenant;
@@ -56,7 +56,7 @@ pub(super) fn subscribe(
         Some(from) if request.missed_for.is_some() && from < position => {
             let upto = std::mem::replace(&mut position, from);
             if !shared.log.has_written_all_after(from) || last_push.is_some_and(|push| push.position > from) {
-                let gap = Gap { tenant: tenant.id.clone(), filter: Arc::clone(&filter), from, upto };
+                let gap = TailGap { tenant: tenant.id.clone(), filter: Arc::clone(&filter), from, upto };
                 let read = missed_rows::read(Arc::clone(shared), gap, Arc::clone(log_reads));
                 missed = stream::once(read).flat_map(stream::iter).boxed();
             }

@@ -4,7 +4,7 @@ use larch_proto::WalPosition;
 use larch_telemetry::{Counter, Family, FloatGauge, Gauge, Registry, Spec};
 use larch_types::TenantId;
 
-use crate::tenants::PushOutcome;
+use crate::tenants::AppliedPush;
 
 #[derive(Clone)]
 pub(crate) struct ReplayMetrics {
@@ -69,7 +69,7 @@ impl ReplayMetrics {
         tenant: &TenantId,
         position: WalPosition,
         rows: u64,
-        outcome: &PushOutcome,
+        outcome: &AppliedPush,
     ) {
         outcome.report_unfit(tenant, position, &self.unreadable_records);
         self.rows.add(rows - outcome.unfit);

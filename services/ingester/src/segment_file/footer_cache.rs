@@ -24,7 +24,7 @@ pub(crate) struct FooterCache {
 }
 
 /// The footer of a segment file. It counts as live memory until it is dropped.
-pub(crate) struct Footer {
+pub(crate) struct CachedFooter {
     segment: Segment,
     bytes: usize,
     live: Arc<AtomicUsize>,
@@ -39,7 +39,7 @@ struct Footers {
 }
 
 struct Entry {
-    footer: Arc<Footer>,
+    footer: Arc<CachedFooter>,
     last_use: u64,
 }
 
@@ -62,7 +62,7 @@ impl FooterCache {
         Err(CallError::new(ErrorKind::Unavailable, text))
     }
 
-    pub(crate) fn find(&self, id: SegmentId) -> Option<Arc<Footer>> {
+    pub(crate) fn find(&self, id: SegmentId) -> Option<Arc<CachedFooter>> {
         let mut cached = self.cached.lock();
         cached.uses += 1;
         let uses = cached.uses;
@@ -79,9 +79,9 @@ impl FooterCache {
     }
 
     /// Adds a footer and evicts the least recently used ones if the cache is too large.
-    pub(crate) fn insert(&self, id: SegmentId, segment: Segment, bytes: usize) -> Arc<Footer> {
+    pub(crate) fn insert(&self, id: SegmentId, segment: Segment, bytes: usize) -> Arc<CachedFooter> {
         self.live.fetch_add(bytes, Ordering::Relaxed);
-        let footer = Arc::new(Footer { segment, bytes, live: Arc::clone(&self.live) });
+        let footer = Arc::new(CachedFooter { segment, bytes, live: Arc::clone(&self.live) });
         let mut cached = self.cached.lock();
         cached.uses += 1;
         let last_use = cached.uses;
@@ -103,7 +103,7 @@ impl Footers {
     }
 }
 
-impl Deref for Footer {
+impl Deref for CachedFooter {
     type Target = Segment;
 
     fn deref(&self) -> &Segment {
@@ -111,7 +111,7 @@ impl Deref for Footer {
     }
 }
 
-impl Drop for Footer {
+impl Drop for CachedFooter {
     fn drop(&mut self) {
         self.live.fetch_sub(self.bytes, Ordering::Relaxed);
     }

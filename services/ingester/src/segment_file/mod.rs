@@ -15,7 +15,7 @@ use larch_segment::{OpenError, Segment, TAIL_GUESS_BYTES};
 use larch_types::{ErrorKind, Monotonic, SegmentId, TenantId, Timestamp};
 use larch_wal::{Dir, DirFile, FileName};
 
-use footer_cache::{Footer, FooterCache};
+use footer_cache::{CachedFooter, FooterCache};
 use upload_progress::UploadProgress;
 
 /// The directory of segment files, which is also the directory of the log.
@@ -41,7 +41,7 @@ pub(crate) struct SegmentFile {
 #[derive(Clone)]
 pub(crate) struct OpenFile {
     file: Arc<SegmentFile>,
-    footer: Arc<Footer>,
+    footer: Arc<CachedFooter>,
     files: Arc<SegmentFiles>,
 }
 

@@ -14,7 +14,7 @@ use larch_wal::{AppendError, FullReason, Log, LogFile, Position};
 use tokio::sync::oneshot;
 
 use crate::record::{self, PushOrigin};
-use crate::tenants::{PushOutcome, Tenant, Tenants};
+use crate::tenants::{AppliedPush, Tenant, Tenants};
 
 /// Buffers that are kept between records: enough for some pushes of the usual megabyte.
 const IDLE_BUFFER_BYTES: usize = 4 << 20;
@@ -43,7 +43,7 @@ pub(crate) struct PendingPush {
     /// Without refused streams.
     pub(crate) request: Arc<AppendRequest>,
     pub(crate) origin: PushOrigin,
-    pub(crate) answer: oneshot::Sender<Result<PushOutcome, CallError>>,
+    pub(crate) answer: oneshot::Sender<Result<AppliedPush, CallError>>,
     /// Keeps the push counted.
     pub(crate) _guard: PushGuard,
 }

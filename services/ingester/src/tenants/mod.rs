@@ -17,7 +17,7 @@ use parking_lot::RwLock;
 use feed::FeedCount;
 use rows::RowStats;
 
-pub(crate) use tenant::{Duplicates, PushOutcome, Tenant, for_each_part};
+pub(crate) use tenant::{AppliedPush, Duplicates, Tenant, for_each_part};
 pub(crate) use unsettled::FlushedAttempts;
 
 /// Memory of a tenant without rows: its name and its empty tables.

@@ -39,7 +39,7 @@ pub(crate) struct Duplicates {
 
 /// Result of applying a push that is in the log.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct PushOutcome {
+pub(crate) struct AppliedPush {
     /// One for each stream.
     pub(crate) duplicates: Vec<Duplicates>,
     /// Rows that no segment can hold. This version refuses them before they are logged, so another version has
@@ -47,7 +47,7 @@ pub(crate) struct PushOutcome {
     pub(crate) unfit: u64,
 }
 
-impl PushOutcome {
+impl AppliedPush {
     /// Counts and logs the record if it has unfit rows.
     pub(crate) fn report_unfit(
         &self,
@@ -84,11 +84,11 @@ impl Tenant {
         origin: &PushOrigin,
         position: WalPosition,
         now: Monotonic,
-    ) -> Result<PushOutcome, InvalidLabels> {
+    ) -> Result<AppliedPush, InvalidLabels> {
         let outcome = self.rows.apply(origin, position, now, |arena| {
-            let mut outcome = PushOutcome {
+            let mut outcome = AppliedPush {
                 duplicates: Vec::with_capacity(request.streams.len()),
-                ..PushOutcome::default()
+                ..AppliedPush::default()
             };
             for stream in &request.streams {
                 let mut duplicates = Duplicates::default();

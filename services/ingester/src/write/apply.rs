@@ -10,7 +10,7 @@ use tracing::{error, info};
 
 use super::{Writer, limits, refused};
 use crate::shared::log::{PendingPush, Waiter};
-use crate::tenants::{Duplicates, PushOutcome};
+use crate::tenants::{AppliedPush, Duplicates};
 
 /// Runs until the log is closed.
 pub(crate) async fn apply_committed(writer: Arc<Writer>, mut committed: Outcomes<Waiter>) {
@@ -42,7 +42,7 @@ pub(crate) async fn apply_committed(writer: Arc<Writer>, mut committed: Outcomes
     }
 }
 
-fn apply(writer: &Writer, push: &PendingPush, position: WalPosition) -> Result<PushOutcome, CallError> {
+fn apply(writer: &Writer, push: &PendingPush, position: WalPosition) -> Result<AppliedPush, CallError> {
     let tenant = &push.tenant;
     // Log, then memory, then position, then answer. A query must never return a row that a crash can take back, and
     // must see every row up to the position, which includes all acknowledged ones.

@@ -4,7 +4,7 @@ use larch_proto::WalPosition;
 use larch_telemetry::{Counter, Family, Registry, Spec};
 use larch_types::TenantId;
 
-use crate::tenants::PushOutcome;
+use crate::tenants::AppliedPush;
 
 #[derive(Clone)]
 pub(crate) struct WriteMetrics {
@@ -33,7 +33,7 @@ impl WriteMetrics {
         }
     }
 
-    pub(crate) fn count_push(&self, tenant: &TenantId, position: WalPosition, outcome: &PushOutcome) {
+    pub(crate) fn count_push(&self, tenant: &TenantId, position: WalPosition, outcome: &AppliedPush) {
         outcome.report_unfit(tenant, position, &self.unreadable_records);
         let bytes: u64 = outcome.duplicates.iter().map(|of_stream| of_stream.bytes).sum();
         if bytes > 0 {

@@ -44,7 +44,7 @@ struct SliceSize {
     max_rows: u64,
 }
 
-enum Attempt {
+enum ExportAttempt {
     Written {
         rows: u64,
         bytes: u64,
@@ -126,7 +126,7 @@ impl<'a> PartWriter<'a> {
             self.size.nanos = self.size.nanos.min(whole.end.since(start).nanos());
             let slice = Range { start, end: start.plus(Span::from_nanos(self.size.nanos)) };
             match self.attempt(slice, &path).await? {
-                Attempt::Written { rows, bytes } => {
+                ExportAttempt::Written { rows, bytes } => {
                     part.rows = part.rows + rows;
                     part.bytes = part.bytes + bytes;
                     part.reached = slice.end.nanos();
@@ -134,11 +134,11 @@ impl<'a> PartWriter<'a> {
                     self.size.grow(rows);
                     return Ok(());
                 }
-                Attempt::TooManyRows => self.size.shrink(None),
-                Attempt::Failed { failure, .. } if failures == MAX_FAILURES || self.size.nanos == 1 => {
+                ExportAttempt::TooManyRows => self.size.shrink(None),
+                ExportAttempt::Failed { failure, .. } if failures == MAX_FAILURES || self.size.nanos == 1 => {
                     return Err(failure);
                 }
-                Attempt::Failed { rows, .. } => {
+                ExportAttempt::Failed { rows, .. } => {
                     failures += 1;
                     self.size.shrink(rows);
                 }
@@ -154,7 +154,7 @@ impl<'a> PartWriter<'a> {
         write_body(result.body, &self.folder.join(file_name(self.index, 0))).await
     }
 
-    async fn attempt(&mut self, slice: Range, path: &Path) -> Result<Attempt, Failure> {
+    async fn attempt(&mut self, slice: Range, path: &Path) -> Result<ExportAttempt, Failure> {
         let counted = match self.client.sql(&self.statement(COUNT, slice)).await {
             Ok(counted) => counted,
             Err(error) => return judge(error, None),
@@ -162,26 +162,28 @@ impl<'a> PartWriter<'a> {
         let rows = counted.rows.first().and_then(|row| row.first()).and_then(Value::as_u64);
         let rows = rows.ok_or_else(|| Failure::Server("the server returned no count of lines".to_owned()))?;
         if rows > self.size.max_rows && self.size.nanos > 1 {
-            return Ok(Attempt::TooManyRows);
+            return Ok(ExportAttempt::TooManyRows);
         }
         // The server would refuse the file.
         if let Some(warning) = counted.warnings.first() {
             return Err(Failure::Server(format!("{warning}; an export to .jsonl gets the other rows")));
         }
         if rows == 0 {
-            return Ok(Attempt::Written { rows, bytes: 0 });
+            return Ok(ExportAttempt::Written { rows, bytes: 0 });
         }
         let result = match self.client.stream_sql(&self.statement(ROWS, slice), "parquet").await {
             Ok(result) => result,
             Err(error) => return judge(error, Some(rows)),
         };
         let bytes = match write_body(result.body, path).await {
-            Err(failure @ Failure::Server(_)) => return Ok(Attempt::Failed { rows: Some(rows), failure }),
+            Err(failure @ Failure::Server(_)) => {
+                return Ok(ExportAttempt::Failed { rows: Some(rows), failure });
+            }
             written => written?,
         };
         let synced = File::open(self.folder).and_then(|folder| folder.sync_all());
         synced.map_err(|error| Failure::write(self.folder, error))?;
-        Ok(Attempt::Written { rows, bytes })
+        Ok(ExportAttempt::Written { rows, bytes })
     }
 
     fn statement(&self, text: &str, range: Range) -> Statement {
@@ -206,12 +208,12 @@ impl SliceSize {
     }
 }
 
-fn judge(error: ClientError, rows: Option<u64>) -> Result<Attempt, Failure> {
+fn judge(error: ClientError, rows: Option<u64>) -> Result<ExportAttempt, Failure> {
     let needs_less = is_too_large(&error)
         || matches!(&error, ClientError::Timeout { .. })
         || matches!(&error, ClientError::Status { text, .. } if text.contains("memory"));
     let failure = sql_failure(error);
-    if needs_less { Ok(Attempt::Failed { rows, failure }) } else { Err(failure) }
+    if needs_less { Ok(ExportAttempt::Failed { rows, failure }) } else { Err(failure) }
 }
 
 /// Names sort by time: `part-0003-000000200000.parquet` follows the first 200,000 rows of its part.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use larch_client::Row;
-use larch_ingest_rules::{IncomingRow, RuleError, RuleRun, RuleSet, Verdict};
+use larch_ingest_rules::{IncomingRow, RowAction, RuleError, RuleRun, RuleSet};
 use larch_types::Labels;
 
 /// Stands in for the key of the server. Masks and pseudonyms get other tags with it, and nothing else changes.
@@ -29,10 +29,10 @@ pub(crate) fn effect_on(run: &mut RuleRun<'_>, row: &Row) -> Result<Effect, Rule
         row.metadata.iter().map(|(name, value)| (name.as_bytes(), value.as_bytes())).collect();
     let incoming = IncomingRow { timestamp: row.timestamp, line: row.line.as_bytes(), metadata: &metadata };
     let changed = match run.row(&stream, incoming)? {
-        Verdict::Drop { rule } => return Ok(Effect::Dropped { rule }),
-        Verdict::Keep if by.is_empty() => return Ok(Effect::None),
-        Verdict::Keep => Default::default(),
-        Verdict::Change(changed) => changed,
+        RowAction::Drop { rule } => return Ok(Effect::Dropped { rule }),
+        RowAction::Keep if by.is_empty() => return Ok(Effect::None),
+        RowAction::Keep => Default::default(),
+        RowAction::Change(changed) => changed,
     };
     by |= changed.by;
     let mut new = row.clone();

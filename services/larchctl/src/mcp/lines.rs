@@ -13,7 +13,7 @@ use super::budget::Backend;
 use super::catalog::{DEFAULT_NEIGHBOURS, MAX_NEIGHBOURS};
 use super::memory::Memory;
 use crate::process::now;
-use crate::rows::{Position, RowReader, Selection, read_context};
+use crate::rows::{RowPosition, RowReader, Selection, read_context};
 use crate::syntax::selector_of;
 use crate::times::Range;
 
@@ -32,7 +32,7 @@ pub(super) struct SeenLine {
 pub(super) struct Search {
     selection: Selection,
     /// Set if some rows at the first timestamp of the range have been read.
-    position: Option<Position>,
+    position: Option<RowPosition>,
 }
 
 #[derive(Default)]
@@ -167,7 +167,7 @@ impl Search {
         Ok(())
     }
 
-    fn stop_at(&mut self, time: Timestamp, position: Option<Position>) {
+    fn stop_at(&mut self, time: Timestamp, position: Option<RowPosition>) {
         self.position = position;
         match self.selection.direction {
             Direction::Forward => self.selection.range.start = time,

@@ -9,7 +9,7 @@ use larch_client::{Client, LabelSet, Row, RowContext};
 use larch_logql::LogExpr;
 use larch_types::Timestamp;
 
-use super::printer::{Role, RowPrinter};
+use super::printer::{RowPrinter, RowRole};
 use crate::failure::Failure;
 use crate::rows::read_context;
 use crate::terminal::{counted, note};
@@ -179,7 +179,7 @@ impl Around {
                 printer.separate()?;
             }
             for (stored, matched) in &group.rows {
-                let role = if matched.is_some() { Role::Match } else { Role::Neighbour };
+                let role = if matched.is_some() { RowRole::Match } else { RowRole::Neighbour };
                 printer.print(matched.as_ref().unwrap_or(stored), role)?;
             }
         }

@@ -29,7 +29,7 @@ pub(crate) struct PrintArgs {
 
 /// Why a row is shown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Role {
+pub(super) enum RowRole {
     /// The result has only matches.
     Plain,
     Match,
@@ -64,13 +64,13 @@ impl RowPrinter {
     /// Also flushes.
     pub(super) fn print_all<'a>(&mut self, rows: impl IntoIterator<Item = &'a Row>) -> Result<(), Failure> {
         for row in rows {
-            self.print(row, Role::Plain)?;
+            self.print(row, RowRole::Plain)?;
         }
         self.out.flush()
     }
 
-    pub(super) fn print(&mut self, row: &Row, role: Role) -> Result<(), Failure> {
-        let is_match = (role != Role::Plain).then_some(role == Role::Match);
+    pub(super) fn print(&mut self, row: &Row, role: RowRole) -> Result<(), Failure> {
+        let is_match = (role != RowRole::Plain).then_some(role == RowRole::Match);
         match self.format {
             Format::Text => self.out.line(self.text(row, role)),
             Format::Raw => self.out.exact_line(&row.line),
@@ -103,11 +103,11 @@ impl RowPrinter {
         self.out.exact_line(&Vec::from_iter(cells.iter().map(|(_, value)| csv_field(value))).join(","))
     }
 
-    fn text(&self, row: &Row, role: Role) -> String {
+    fn text(&self, row: &Row, role: RowRole) -> String {
         let mut text = match role {
-            Role::Plain => String::new(),
-            Role::Match => "> ".to_owned(),
-            Role::Neighbour => "  ".to_owned(),
+            RowRole::Plain => String::new(),
+            RowRole::Match => "> ".to_owned(),
+            RowRole::Neighbour => "  ".to_owned(),
         };
         text.push_str(&self.out.paint(Style::DIM, &format_time(row.timestamp)));
         text.push(' ');

@@ -35,7 +35,7 @@ pub(crate) struct Selection {
 
 /// The place after a row. Its text can be stored.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Position {
+pub(crate) enum RowPosition {
     Cursor(String),
     /// For servers without a cursor: after so many rows with this timestamp.
     Count {
@@ -48,7 +48,7 @@ pub(crate) struct RowReader {
     client: Client,
     selection: Selection,
     source: Source,
-    position: Option<Position>,
+    position: Option<RowPosition>,
     /// Rows of a slice that the caller has not asked for yet.
     buffer: VecDeque<Row>,
     /// Rows at the timestamp of `position` that an earlier reader has returned.
@@ -70,11 +70,11 @@ enum Source {
 
 impl RowReader {
     /// Begins after `position`, which must come from the same selection.
-    pub(crate) fn new(client: &Client, mut selection: Selection, position: Option<Position>) -> Self {
+    pub(crate) fn new(client: &Client, mut selection: Selection, position: Option<RowPosition>) -> Self {
         let (source, skipped) = match &position {
             None => (Source::Unknown, 0),
-            Some(Position::Cursor(cursor)) => (Source::Cursor(cursor.clone()), 0),
-            Some(Position::Count { timestamp, rows }) => {
+            Some(RowPosition::Cursor(cursor)) => (Source::Cursor(cursor.clone()), 0),
+            Some(RowPosition::Count { timestamp, rows }) => {
                 match selection.direction {
                     Direction::Forward => selection.range.start = *timestamp,
                     Direction::Backward => selection.range.end = timestamp.plus(Span::from_nanos(1)),
@@ -104,7 +104,7 @@ impl RowReader {
     }
 
     /// The place after the last returned row.
-    pub(crate) fn position(&self) -> Option<&Position> {
+    pub(crate) fn position(&self) -> Option<&RowPosition> {
         self.position.as_ref()
     }
 
@@ -175,7 +175,7 @@ impl RowReader {
 
     fn skip_returned(&mut self) {
         while self.skipped > 0
-            && let (Some(row), Some(Position::Count { timestamp, .. })) =
+            && let (Some(row), Some(RowPosition::Count { timestamp, .. })) =
                 (self.buffer.front(), &self.position)
         {
             if row.timestamp == *timestamp {
@@ -190,15 +190,15 @@ impl RowReader {
     fn advance(&mut self, rows: &[Row]) {
         let Some(last) = rows.last() else { return };
         if let Some(cursor) = &last.cursor {
-            self.position = Some(Position::Cursor(cursor.clone()));
+            self.position = Some(RowPosition::Cursor(cursor.clone()));
             return;
         }
         let earlier = match self.position {
-            Some(Position::Count { timestamp, rows }) if timestamp == last.timestamp => rows,
+            Some(RowPosition::Count { timestamp, rows }) if timestamp == last.timestamp => rows,
             _ => 0,
         };
         let tied = rows.iter().rev().take_while(|row| row.timestamp == last.timestamp).count();
-        self.position = Some(Position::Count { timestamp: last.timestamp, rows: earlier + tied });
+        self.position = Some(RowPosition::Count { timestamp: last.timestamp, rows: earlier + tied });
     }
 }
 
@@ -228,7 +228,7 @@ pub(crate) fn lacks_endpoint(error: &ClientError) -> bool {
     }
 }
 
-impl std::fmt::Display for Position {
+impl std::fmt::Display for RowPosition {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::Cursor(cursor) => f.write_str(cursor),
@@ -238,7 +238,7 @@ impl std::fmt::Display for Position {
 }
 
 /// The server's cursors contain no `+`.
-impl FromStr for Position {
+impl FromStr for RowPosition {
     type Err = std::num::ParseIntError;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {

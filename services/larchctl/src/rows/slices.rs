@@ -56,7 +56,7 @@ pub(crate) enum SliceError {
 }
 
 /// A response, with the limit of its request.
-struct Attempt {
+struct SliceAttempt {
     page: RowPage,
     limit: usize,
 }
@@ -104,7 +104,7 @@ impl Slices {
                     }
                     continue;
                 }
-                Ok(Attempt { page, .. }) if page.warnings.is_empty() => {
+                Ok(SliceAttempt { page, .. }) if page.warnings.is_empty() => {
                     self.pass(slice);
                     self.length = next_length(slice.length(), page.rows.len(), self.limit(wanted));
                     return Ok(page.rows);
@@ -228,7 +228,12 @@ impl Slices {
         Ok(())
     }
 
-    async fn read(&mut self, query: &LogExpr, slice: Range, limit: usize) -> Result<Attempt, ClientError> {
+    async fn read(
+        &mut self,
+        query: &LogExpr,
+        slice: Range,
+        limit: usize,
+    ) -> Result<SliceAttempt, ClientError> {
         loop {
             let limit = limit.min(self.max_rows);
             let query = Query {
@@ -239,7 +244,7 @@ impl Slices {
             let error = match self.client.query_rows(&query, &slice.parameters()).await {
                 Ok(page) => {
                     self.page_rows = next_page_rows(self.page_rows, &page.rows);
-                    return Ok(Attempt { page, limit });
+                    return Ok(SliceAttempt { page, limit });
                 }
                 Err(error) => error,
             };
@@ -282,7 +287,7 @@ impl From<SliceError> for Failure {
     }
 }
 
-impl Attempt {
+impl SliceAttempt {
     fn is_full(&self) -> bool {
         self.page.rows.len() >= self.limit
     }

@@ -1,9 +1,7 @@
 //! Answers log queries.
 
 use larch_engine::LogQuery;
-use larch_logql::{
-    Direction as Order, EvalError, LogEvaluation, LogExpr, LogParams, LogRow, Origin, parse_log,
-};
+use larch_logql::{EvalError, LogEvaluation, LogExpr, LogParams, LogRow, Origin, parse_log};
 use larch_proto::{AnswerPath, Direction, ResultPart};
 use larch_rpc::CallError;
 use larch_types::{ErrorKind, Span};
@@ -55,7 +53,7 @@ pub(super) async fn compile(
     let params = LogParams {
         start: read.start,
         end: read.end,
-        direction: if read.direction == Direction::Forward { Order::Forward } else { Order::Backward },
+        direction: read.direction,
         limit: usize::try_from(limit).unwrap_or(usize::MAX),
         interval,
         now: task.now,

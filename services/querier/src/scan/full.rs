@@ -50,7 +50,7 @@ pub(super) trait ChunkSink: RowSink {
 }
 
 /// Neighbouring chunks of one segment.
-pub(super) struct Unit {
+pub(super) struct FullScanUnit {
     reader: Arc<Reader>,
     chunks: Vec<(Arc<ChunkPlace>, ChunkRows)>,
 }
@@ -61,7 +61,7 @@ pub(super) struct OpenScan<'a, S: ChunkSink> {
     /// The result of the rows of ingesters.
     pub(super) partial: S::Partial,
     /// In the order of the plan.
-    pub(super) units: Vec<Unit>,
+    pub(super) units: Vec<FullScanUnit>,
     pub(super) report: ScanReport,
 }
 
@@ -120,7 +120,7 @@ pub(super) async fn open_scan<'a, S: ChunkSink>(
     })
 }
 
-fn list_units(parts: Vec<PlanPart>) -> Result<Vec<Unit>, CallError> {
+fn list_units(parts: Vec<PlanPart>) -> Result<Vec<FullScanUnit>, CallError> {
     let mut units = Vec::new();
     for PlanPart { reader, entry, chunks: planned } in parts {
         let mut chunks = Vec::new();
@@ -128,17 +128,17 @@ fn list_units(parts: Vec<PlanPart>) -> Result<Vec<Unit>, CallError> {
         for chunk in planned {
             bytes += chunk.bytes;
             if !chunks.is_empty() && is_unit_full(chunks.len(), bytes) {
-                units.push(Unit { reader: Arc::clone(&reader), chunks: std::mem::take(&mut chunks) });
+                units.push(FullScanUnit { reader: Arc::clone(&reader), chunks: std::mem::take(&mut chunks) });
                 bytes = chunk.bytes;
             }
             chunks.push((chunk.place(&entry)?, chunk.rows));
         }
-        units.push(Unit { reader, chunks });
+        units.push(FullScanUnit { reader, chunks });
     }
     Ok(units)
 }
 
-impl Unit {
+impl FullScanUnit {
     pub(super) fn rows(&self) -> impl Iterator<Item = &ChunkRows> {
         self.chunks.iter().map(|(_, rows)| rows)
     }
@@ -155,14 +155,14 @@ impl<S: ChunkSink> FullScan<'_, S> {
     }
 
     /// Adds a unit to the partial result of some thread.
-    pub(super) async fn add_unit(&self, unit: Unit) -> Result<(), CallError> {
+    pub(super) async fn add_unit(&self, unit: FullScanUnit) -> Result<(), CallError> {
         let (thread, permit) = self.scan_unit(unit).await?;
         self.threads.put_back(thread, permit);
         Ok(())
     }
 
     /// Returns the result of a unit. A scan uses either this or [`FullScan::add_unit`].
-    pub(super) async fn read_unit(&self, unit: Unit) -> Result<S::Partial, CallError> {
+    pub(super) async fn read_unit(&self, unit: FullScanUnit) -> Result<S::Partial, CallError> {
         let (mut thread, permit) = self.scan_unit(unit).await?;
         let partial = std::mem::replace(&mut thread.result, self.query.new_partial());
         self.threads.put_back(thread, permit);
@@ -177,8 +177,11 @@ impl<S: ChunkSink> FullScan<'_, S> {
     }
 
     /// Fetches the pages of a unit, and scans them when a thread is free.
-    async fn scan_unit(&self, unit: Unit) -> Result<(Thread<S::Partial>, OwnedSemaphorePermit), CallError> {
-        let Unit { reader, chunks } = unit;
+    async fn scan_unit(
+        &self,
+        unit: FullScanUnit,
+    ) -> Result<(Thread<S::Partial>, OwnedSemaphorePermit), CallError> {
+        let FullScanUnit { reader, chunks } = unit;
         let to_work = |(place, rows)| ChunkWork { needed: self.query.columns(&rows), place, rows };
         let mut chunks: Vec<ChunkWork> = chunks.into_iter().map(to_work).collect();
         loop {

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use larch_logql::{Direction as Order, EvalLimits, LogEvaluation, LogParams, LogRow, Origin, QueryBudget};
+use larch_logql::{EvalLimits, LogEvaluation, LogParams, LogRow, Origin, QueryBudget};
 use larch_membership::ServiceKind;
 use larch_proto::{Direction, PieceTenant, WalPoint};
 use larch_role::{Amount, UsageItem, selected_service};
@@ -86,7 +86,7 @@ impl Session {
         let params = LogParams {
             start,
             end,
-            direction: Order::Backward,
+            direction: Direction::Backward,
             limit: self.request.limit as usize,
             interval: Span::ZERO,
             now: context.deps.env.clock.now(),

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use larch_logql::{
-    Direction as Order, EntryLabels, EvalError, EvalLimits, Expr, LabelMatcher, LabelSet, LogEvaluation,
-    LogExpr, LogParams, LogRow, MetricAnswer, MetricEvaluation, QueryBudget, Sample, Series, Steps, parse,
+    EntryLabels, EvalError, EvalLimits, Expr, LabelMatcher, LabelSet, LogEvaluation, LogExpr, LogParams,
+    LogRow, MetricAnswer, MetricEvaluation, QueryBudget, Sample, Series, Steps, parse,
 };
 use larch_proto::{Direction, Pair, PieceId, Question, ResultPart, TieOrder};
 use larch_types::{ByteSize, Labels, PushStamp, Span, Timestamp};
@@ -82,15 +82,8 @@ fn case(line: &str) -> Option<Case> {
         let step = Span::from_nanos((seconds * 1e9) as i64);
         (start, end, Steps::range(start, end, step)?.aligned(), step)
     };
-    let params = LogParams {
-        start,
-        end,
-        direction: if is_forward { Order::Forward } else { Order::Backward },
-        limit,
-        interval: Span::ZERO,
-        now: end,
-    };
     let direction = if is_forward { Direction::Forward } else { Direction::Backward };
+    let params = LogParams { start, end, direction, limit, interval: Span::ZERO, now: end };
     let (question, range) = match &query {
         Expr::Log(log) => {
             let query = log.to_string();

@@ -30,7 +30,7 @@ pub(crate) use explain::explain;
 pub(crate) use pushdown::Pushdown;
 
 /// All that a statement can refer to. It has no files, table functions or variables.
-struct Catalog<'s> {
+struct SqlCatalog<'s> {
     state: &'s SessionState,
     logs: SchemaRef,
 }
@@ -43,7 +43,7 @@ pub(crate) fn plan_query(
     max_rows: Option<usize>,
     connection: &Arc<Connection>,
 ) -> Result<LogicalPlan> {
-    let catalog = Catalog { state, logs: columns.schema() };
+    let catalog = SqlCatalog { state, logs: columns.schema() };
     let plan = SqlToRel::new(&catalog).sql_statement_to_plan(Statement::Query(query))?;
     let mut names = Vec::<String>::new();
     let mut shown = Vec::new();
@@ -72,7 +72,7 @@ fn has_one_scan(plan: &LogicalPlan) -> Result<bool> {
     Ok(plan.apply_with_subqueries(visit)? != TreeNodeRecursion::Stop)
 }
 
-impl ContextProvider for Catalog<'_> {
+impl ContextProvider for SqlCatalog<'_> {
     /// The dialect has refused all other names.
     fn get_table_source(&self, _: TableReference) -> Result<Arc<dyn TableSource>> {
         Ok(Arc::new(LogicalTableSource::new(Arc::clone(&self.logs))))

@@ -15,7 +15,7 @@ use crate::ast::{
     BinaryExpr, BinaryOp, Grouping, MetricExpr, RangeAggregation, Side, VectorAggregation, VectorMatching,
     VectorOp,
 };
-use crate::eval::vector::{self, Direction, OperatorBudget, Replace, Vector};
+use crate::eval::vector::{self, OperatorBudget, Replace, SortDirection, Vector};
 use crate::eval::{EvalError, EvalLimits, LabelSet, Sample, Steps};
 
 #[derive(Debug)]
@@ -38,11 +38,11 @@ pub(super) enum Operator {
         grouping: Grouping,
     },
     Top {
-        direction: Direction,
+        direction: SortDirection,
         count: usize,
         grouping: Grouping,
     },
-    Sort(Direction),
+    Sort(SortDirection),
     WithLiteral {
         op: BinaryOp,
         return_bool: bool,
@@ -76,7 +76,7 @@ pub(super) fn plan(
     if let MetricExpr::Literal(value) = expr {
         return Ok(Plan::Number(*value));
     }
-    let mut planner = Planner { steps, limits, subqueries, ranges };
+    let mut planner = PlanBuilder { steps, limits, subqueries, ranges };
     let mut operators = Vec::new();
     // The nodes to visit. The next one is last. This is a list instead of recursion, because expressions may
     // be very deep.
@@ -96,14 +96,14 @@ enum Node<'q> {
     Operator(Operator),
 }
 
-struct Planner<'a> {
+struct PlanBuilder<'a> {
     steps: Steps,
     limits: &'a EvalLimits,
     subqueries: &'a [&'a MetricExpr],
     ranges: &'a mut Vec<RangeQuery>,
 }
 
-impl Planner<'_> {
+impl PlanBuilder<'_> {
     /// Pushes the operator of the expression, and its operands on top of it.
     fn open<'q>(
         &mut self,
@@ -159,11 +159,11 @@ impl Planner<'_> {
         Ok(match op {
             // The exact answer is a valid approximate answer.
             VectorOp::Topk | VectorOp::ApproxTopk => {
-                Operator::Top { direction: Direction::Descending, count, grouping }
+                Operator::Top { direction: SortDirection::Descending, count, grouping }
             }
-            VectorOp::Bottomk => Operator::Top { direction: Direction::Ascending, count, grouping },
-            VectorOp::Sort => Operator::Sort(Direction::Ascending),
-            VectorOp::SortDesc => Operator::Sort(Direction::Descending),
+            VectorOp::Bottomk => Operator::Top { direction: SortDirection::Ascending, count, grouping },
+            VectorOp::Sort => Operator::Sort(SortDirection::Ascending),
+            VectorOp::SortDesc => Operator::Sort(SortDirection::Descending),
             _ => Operator::Aggregate { op, grouping },
         })
     }

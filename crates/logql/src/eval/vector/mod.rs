@@ -10,7 +10,7 @@ mod scalar;
 pub(crate) use aggregate::aggregate;
 pub(crate) use budget::OperatorBudget;
 pub(crate) use matching::combine;
-pub(crate) use order::{Direction, sort, top};
+pub(crate) use order::{SortDirection, sort, top};
 pub(crate) use replace::Replace;
 pub(crate) use scalar::with_literal;
 

@@ -11,19 +11,19 @@ use crate::budget::BudgetError;
 use crate::eval::{LabelSet, Sample};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Direction {
+pub(crate) enum SortDirection {
     Ascending,
     Descending,
 }
 
-pub(crate) fn sort(direction: Direction, mut vector: Vector) -> Vector {
+pub(crate) fn sort(direction: SortDirection, mut vector: Vector) -> Vector {
     vector.sort_by(|left, right| compare(direction, left, right));
     vector
 }
 
 /// Returns the first `count` series of every group.
 pub(crate) fn top(
-    direction: Direction,
+    direction: SortDirection,
     count: usize,
     grouping: &Grouping,
     vector: Vector,
@@ -40,11 +40,11 @@ pub(crate) fn top(
     Ok(out)
 }
 
-fn compare(direction: Direction, left: &Sample, right: &Sample) -> Ordering {
+fn compare(direction: SortDirection, left: &Sample, right: &Sample) -> Ordering {
     let left = left.value;
     let right = right.value;
     let by_value = left.partial_cmp(&right).unwrap_or_else(|| left.is_nan().cmp(&right.is_nan()));
-    if direction == Direction::Descending && !left.is_nan() && !right.is_nan() {
+    if direction == SortDirection::Descending && !left.is_nan() && !right.is_nan() {
         by_value.reverse()
     } else {
         by_value

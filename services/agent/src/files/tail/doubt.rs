@@ -9,7 +9,7 @@ use super::{Surroundings, Tail};
 use crate::files::candidate::{Candidate, MAX_COPY_AGE_NANOS};
 use crate::files::claims::Claims;
 use crate::files::content::Content;
-use crate::files::disk::Identity;
+use crate::files::disk::FileIdentity;
 use crate::files::names::scheme;
 use crate::files::rotation::View;
 
@@ -21,19 +21,19 @@ const MAX_SCHEMES: usize = 8;
 pub(crate) enum Admission {
     Any,
     /// Other files may belong to the path from which this name is derived.
-    Only(Identity),
+    Only(FileIdentity),
     Nothing,
 }
 
 impl Admission {
-    pub(super) fn allows(self, identity: Identity) -> bool {
+    pub(super) fn allows(self, identity: FileIdentity) -> bool {
         self == Self::Any || self == Self::Only(identity)
     }
 }
 
 impl Tail {
     /// Whether a file with a doubtful name is one of its rotated files.
-    pub(crate) fn has_rotated(&self, path: &Path, identity: Identity, claims: &Claims) -> bool {
+    pub(crate) fn has_rotated(&self, path: &Path, identity: FileIdentity, claims: &Claims) -> bool {
         !self.schemes.is_empty()
             && self.schemes.contains(&scheme(path))
             && (!claims.contains(identity) || self.files.iter().any(|file| file.stat.identity == identity))

@@ -8,7 +8,7 @@ use std::time::Duration;
 use larch_types::Monotonic;
 
 use super::{MissingFile, Surroundings, Tail};
-use crate::files::disk::{Identity, Stat};
+use crate::files::disk::{FileIdentity, Stat};
 use crate::files::names::is_compressed_name;
 use crate::files::rotation::Sibling;
 
@@ -23,9 +23,9 @@ pub(super) struct Siblings {
     watched: Vec<Sibling>,
     checked: Monotonic,
     /// The unreadable ones that have been reported.
-    reported: BTreeMap<Identity, Stat>,
+    reported: BTreeMap<FileIdentity, Stat>,
     /// The compressed ones that expand too much.
-    pub(super) oversized: BTreeMap<Identity, Stat>,
+    pub(super) oversized: BTreeMap<FileIdentity, Stat>,
 }
 
 impl Siblings {
@@ -41,7 +41,7 @@ impl Tail {
         mut siblings: Vec<Sibling>,
         unreadable: Vec<(Sibling, io::Error)>,
     ) {
-        let present: BTreeSet<Identity> = siblings.iter().map(|sibling| sibling.stat.identity).collect();
+        let present: BTreeSet<FileIdentity> = siblings.iter().map(|sibling| sibling.stat.identity).collect();
         self.siblings.oversized.retain(|identity, _| present.contains(identity));
         siblings.retain(|sibling| !is_compressed_name(&sibling.path));
         siblings.sort_by_key(|sibling| Reverse(sibling.stat.modified));

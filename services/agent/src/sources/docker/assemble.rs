@@ -7,7 +7,7 @@ use std::fmt;
 
 use larch_types::Timestamp;
 
-use super::pieces::{Piece, STDERR, STDOUT, Splitter};
+use super::pieces::{LinePiece, STDERR, STDOUT, Splitter};
 use crate::sources::lines::{MAX_LINE_BYTES, to_line, without_newline};
 
 /// A piece of one stream: the `count`th with this time.
@@ -79,7 +79,7 @@ impl Assembler {
         }
     }
 
-    pub(super) fn push(&mut self, piece: Piece) -> Option<Line> {
+    pub(super) fn push(&mut self, piece: LinePiece) -> Option<Line> {
         let own = &mut self.streams[piece.stream];
         let nanos = piece.time.map_or(own.seen.nanos, Timestamp::nanos);
         own.seen = Mark { nanos, count: if nanos == own.seen.nanos { own.seen.count + 1 } else { 1 } };

@@ -25,7 +25,7 @@ pub(super) enum InvalidLogs {
 }
 
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Piece {
+pub(super) struct LinePiece {
     /// [`STDOUT`] or [`STDERR`].
     pub(super) stream: usize,
     pub(super) time: Option<Timestamp>,
@@ -48,7 +48,7 @@ impl Splitter {
     }
 
     /// Adds the pieces that end in this chunk of the response.
-    pub(super) fn push(&mut self, chunk: &[u8], pieces: &mut Vec<Piece>) -> Result<(), InvalidLogs> {
+    pub(super) fn push(&mut self, chunk: &[u8], pieces: &mut Vec<LinePiece>) -> Result<(), InvalidLogs> {
         if self.has_terminal {
             self.push_raw(chunk, pieces);
             return Ok(());
@@ -57,11 +57,11 @@ impl Splitter {
     }
 
     /// Returns the last text of a terminal, after the response has ended properly.
-    pub(super) fn finish(mut self) -> Option<Piece> {
+    pub(super) fn finish(mut self) -> Option<LinePiece> {
         (self.has_terminal && !self.piece.is_empty()).then(|| self.take(STDOUT, false))
     }
 
-    fn push_frames(&mut self, mut chunk: &[u8], pieces: &mut Vec<Piece>) -> Result<(), InvalidLogs> {
+    fn push_frames(&mut self, mut chunk: &[u8], pieces: &mut Vec<LinePiece>) -> Result<(), InvalidLogs> {
         while !chunk.is_empty() {
             if self.header.len() < HEADER_BYTES {
                 let (start, rest) = chunk.split_at(chunk.len().min(HEADER_BYTES - self.header.len()));
@@ -91,7 +91,7 @@ impl Splitter {
     }
 
     /// Podman starts a chunk with each piece. Nothing else tells its time from one in the text.
-    fn push_raw(&mut self, chunk: &[u8], pieces: &mut Vec<Piece>) {
+    fn push_raw(&mut self, chunk: &[u8], pieces: &mut Vec<LinePiece>) {
         if let (Some((time, prefix)), Some((next_time, next))) = (split_time(&self.piece), split_time(chunk))
             && next_time >= time
             && next.len() == prefix.len()
@@ -114,10 +114,10 @@ impl Splitter {
         self.piece.extend_from_slice(&bytes[..bytes.len().min(limit - self.piece.len())]);
     }
 
-    fn take(&mut self, stream: usize, ends_line: bool) -> Piece {
+    fn take(&mut self, stream: usize, ends_line: bool) -> LinePiece {
         let piece = std::mem::take(&mut self.piece);
         let Some((time, prefix)) = split_time(&piece) else {
-            return Piece { stream, time: None, text: piece, ends_line };
+            return LinePiece { stream, time: None, text: piece, ends_line };
         };
         let mut text = Vec::new();
         let mut rest = &piece[prefix.len()..];
@@ -130,7 +130,7 @@ impl Splitter {
             rest = &rest[at + prefix.len()..];
         }
         text.extend_from_slice(rest);
-        Piece { stream, time: Some(time), text, ends_line }
+        LinePiece { stream, time: Some(time), text, ends_line }
     }
 }
 

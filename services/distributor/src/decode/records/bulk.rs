@@ -10,7 +10,7 @@ use bytes::Bytes;
 use super::collector::Collector;
 use super::document::{Document, add_document};
 use super::lines::filled_lines;
-use super::object::{Member, find, read_object, text_of};
+use super::object::{JsonMember, find, read_object, text_of};
 use crate::decode::DecodeError;
 
 /// The limit of Elasticsearch.
@@ -86,10 +86,10 @@ pub(super) fn read_document(text: &str, collector: &mut Collector<'_>) -> Result
     add_indexed(text.trim_ascii(), &options.index, options.id.clone().into(), &mut Vec::new(), collector)
 }
 
-fn read_action<'t>(text: &'t str, members: &mut Vec<Member<'t>>) -> Option<ActionLine<'t>> {
+fn read_action<'t>(text: &'t str, members: &mut Vec<JsonMember<'t>>) -> Option<ActionLine<'t>> {
     read_object(text, members).ok()?;
     // Elasticsearch reads only the first member, and winston-elasticsearch adds another.
-    let &[Member { name, value }, ..] = members.as_slice() else { return None };
+    let &[JsonMember { name, value }, ..] = members.as_slice() else { return None };
     let all = [BulkAction::Index, BulkAction::Create, BulkAction::Update, BulkAction::Delete];
     let action = all.into_iter().find(|action| action.name() == name)?;
     read_object(value, members).ok()?;
@@ -100,7 +100,7 @@ fn add_indexed<'t>(
     text: &'t str,
     index: &str,
     id: Bytes,
-    members: &mut Vec<Member<'t>>,
+    members: &mut Vec<JsonMember<'t>>,
     collector: &mut Collector<'_>,
 ) -> Result<(), DecodeError> {
     if index.is_empty() || index.len() > MAX_INDEX_BYTES {

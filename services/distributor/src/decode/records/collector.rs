@@ -7,7 +7,7 @@ use bytes::Bytes;
 use larch_ingest_rules::IngestRules;
 use larch_types::Timestamp;
 
-use super::object::{Member, find, text_of};
+use super::object::{JsonMember, find, text_of};
 use super::options::{LabelField, RecordOptions};
 use super::time::{TimeReader, separate_repetitions};
 use crate::decode::{Allowance, DecodeError};
@@ -95,7 +95,12 @@ impl<'c> Collector<'c> {
     }
 
     /// Adds the next record. `fields` and `index` give its labels.
-    pub(super) fn add(&mut self, row: Row, fields: &[Member<'_>], index: &str) -> Result<(), DecodeError> {
+    pub(super) fn add(
+        &mut self,
+        row: Row,
+        fields: &[JsonMember<'_>],
+        index: &str,
+    ) -> Result<(), DecodeError> {
         self.allowance.take_one()?;
         let place = self.find_stream(fields, index)?;
         let Row { time, line, mut metadata } = row;
@@ -137,7 +142,7 @@ impl<'c> Collector<'c> {
         (self.streams, self.invalid)
     }
 
-    fn find_stream(&mut self, fields: &[Member<'_>], index: &str) -> Result<usize, DecodeError> {
+    fn find_stream(&mut self, fields: &[JsonMember<'_>], index: &str) -> Result<usize, DecodeError> {
         self.write_key(fields, index);
         if let Some((_, place)) = self.previous.as_ref().filter(|(key, _)| *key == self.key) {
             return Ok(*place);
@@ -149,7 +154,7 @@ impl<'c> Collector<'c> {
         Ok(place)
     }
 
-    fn write_key(&mut self, fields: &[Member<'_>], index: &str) {
+    fn write_key(&mut self, fields: &[JsonMember<'_>], index: &str) {
         self.key.clear();
         let rules = self.context.rules;
         let mut filled_label = "";

@@ -14,13 +14,13 @@ use larch_logql::normalized_name;
 use larch_types::quoted;
 
 use super::collector::{Collector, DOCUMENT_ID, PUSH_ID, Row};
-use super::object::{Member, find, text_of};
+use super::object::{JsonMember, find, text_of};
 use crate::decode::DecodeError;
 use crate::pushed::PushedPair;
 
 pub(super) struct Document<'d> {
     pub(super) text: &'d str,
-    pub(super) members: &'d [Member<'d>],
+    pub(super) members: &'d [JsonMember<'d>],
     /// Empty outside of Elasticsearch.
     pub(super) index: &'d str,
     /// Empty if the client has chosen none.
@@ -56,7 +56,7 @@ pub(super) fn add_document(document: Document<'_>, collector: &mut Collector<'_>
 /// Returns the message and the other fields. `None` if the object must stay whole: it has no message, rules need the
 /// name of the message, or a field would be lost, because it has no valid name of its own as metadata.
 fn split(
-    members: &[Member<'_>],
+    members: &[JsonMember<'_>],
     time_field: Option<&str>,
     collector: &Collector<'_>,
 ) -> Result<Option<(Bytes, Vec<PushedPair>)>, DecodeError> {
@@ -92,7 +92,7 @@ fn split(
 }
 
 /// Whether rules could miss a value if the message lost its name: the message itself, or the `value` that it names.
-fn needs_name(rules: &IngestRules, members: &[Member<'_>], field: &str, message: &str) -> bool {
+fn needs_name(rules: &IngestRules, members: &[JsonMember<'_>], field: &str, message: &str) -> bool {
     let is_name = ["name", "Name", "key", "Key"].iter().any(|word| field.ends_with(word));
     rules.misses_copy(field, "")
         || rules.may_name_member(field, message)

@@ -4,7 +4,7 @@ use bytes::Bytes;
 
 use super::collector::{Collector, Row};
 use super::document::{Document, add_document};
-use super::object::{Member, for_each_element, is_one_value, read_object, text_of};
+use super::object::{JsonMember, for_each_element, is_one_value, read_object, text_of};
 use crate::decode::DecodeError;
 
 pub(super) fn read_lines(text: &str, collector: &mut Collector<'_>) -> Result<(), DecodeError> {
@@ -44,7 +44,7 @@ pub(super) fn is_indented_object(text: &str) -> bool {
 
 fn add_record<'t>(
     text: &'t str,
-    members: &mut Vec<Member<'t>>,
+    members: &mut Vec<JsonMember<'t>>,
     collector: &mut Collector<'_>,
 ) -> Result<(), DecodeError> {
     if read_object(text, members).is_err() {

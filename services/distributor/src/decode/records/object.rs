@@ -13,7 +13,7 @@ const MAX_DESCENTS: u32 = 3;
 
 /// A member as it is written.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Member<'t> {
+pub(super) struct JsonMember<'t> {
     /// Without its quotes, but with its escapes.
     pub(super) name: &'t str,
     /// Valid JSON.
@@ -32,7 +32,7 @@ pub(super) enum NoObject {
 }
 
 /// Replaces `members` by those of the object in `text`.
-pub(super) fn read_object<'t>(text: &'t str, members: &mut Vec<Member<'t>>) -> Result<(), NoObject> {
+pub(super) fn read_object<'t>(text: &'t str, members: &mut Vec<JsonMember<'t>>) -> Result<(), NoObject> {
     members.clear();
     if !text.trim_ascii_start().starts_with('{') {
         return Err(NoObject::OtherValue);
@@ -45,11 +45,11 @@ pub(super) fn read_object<'t>(text: &'t str, members: &mut Vec<Member<'t>>) -> R
 }
 
 /// Returns the value of a field. `a.b` is a member of this name, or the member `b` of the object `a`.
-pub(super) fn find<'t>(members: &[Member<'t>], name: &str) -> Option<&'t str> {
+pub(super) fn find<'t>(members: &[JsonMember<'t>], name: &str) -> Option<&'t str> {
     find_below(members, name, MAX_DESCENTS)
 }
 
-fn find_below<'t>(members: &[Member<'t>], name: &str, descents: u32) -> Option<&'t str> {
+fn find_below<'t>(members: &[JsonMember<'t>], name: &str, descents: u32) -> Option<&'t str> {
     if let Some(member) = members.iter().find(|member| member.name == name) {
         return Some(member.value).filter(|value| *value != "null");
     }
@@ -82,9 +82,9 @@ pub(super) fn text_of(value: &str) -> Cow<'_, str> {
 
 /// Appends the members of an object. Any other value is skipped and reported, so that its neighbours can be read.
 pub(super) struct ObjectSeed<'s, 't> {
-    pub(super) members: &'s mut Vec<Member<'t>>,
+    pub(super) members: &'s mut Vec<JsonMember<'t>>,
     /// The name of an object within it, whose members go to a list of their own.
-    pub(super) nested: Option<(&'static str, &'s mut Vec<Member<'t>>)>,
+    pub(super) nested: Option<(&'static str, &'s mut Vec<JsonMember<'t>>)>,
 }
 
 impl<'t> DeserializeSeed<'t> for ObjectSeed<'_, 't> {
@@ -112,7 +112,7 @@ impl<'t> Visitor<'t> for ObjectSeed<'_, 't> {
             }
             let value = map.next_value::<&RawValue>()?.get();
             if self.members.len() < MAX_MEMBERS {
-                self.members.push(Member { name, value });
+                self.members.push(JsonMember { name, value });
             } else {
                 shape = Err(NoObject::TooManyMembers);
             }

@@ -14,7 +14,7 @@ use serde::de::{DeserializeSeed, Deserializer, Error, IgnoredAny, MapAccess, Seq
 
 use super::collector::{Collector, Row};
 use super::lines::{filled_lines, is_indented_object};
-use super::object::{Member, ObjectSeed, find, read_object, unquoted};
+use super::object::{JsonMember, ObjectSeed, find, read_object, unquoted};
 use super::template::render;
 use crate::decode::DecodeError;
 
@@ -50,10 +50,10 @@ const STANDARD: [(&str, &str, &str); 14] = [
 #[derive(Default)]
 struct Event<'t> {
     /// The top level of the object.
-    members: Vec<Member<'t>>,
-    properties: Vec<Member<'t>>,
+    members: Vec<JsonMember<'t>>,
+    properties: Vec<JsonMember<'t>>,
     /// Standard fields with their names in the line, each at most once.
-    standard: Vec<Member<'t>>,
+    standard: Vec<JsonMember<'t>>,
     line: String,
 }
 
@@ -105,7 +105,7 @@ impl<'t> Event<'t> {
             match standard_name(member.name) {
                 Some(_) if member.value == "null" => {}
                 Some(name) if self.standard.iter().all(|known| known.name != name) => {
-                    self.standard.push(Member { name, value: member.value });
+                    self.standard.push(JsonMember { name, value: member.value });
                 }
                 _ => self.properties.push(*member),
             }
@@ -142,7 +142,7 @@ impl<'t> Event<'t> {
     fn write_line(&mut self, size: usize, rules: Option<&IngestRules>) {
         let renderings = self.take_standard(RENDERINGS);
         if find(&self.standard, LEVEL).or_else(|| find(&self.properties, LEVEL)).is_none() {
-            self.standard.push(Member { name: LEVEL, value: DEFAULT_LEVEL });
+            self.standard.push(JsonMember { name: LEVEL, value: DEFAULT_LEVEL });
         }
         let Self { standard, properties, line, .. } = self;
         line.clear();
@@ -164,13 +164,13 @@ impl<'t> Event<'t> {
             }
             (None, None) => {}
         }
-        for Member { name, value } in standard.iter() {
+        for JsonMember { name, value } in standard.iter() {
             if ![LEVEL, MESSAGE].contains(name) && (*name != TEMPLATE || is_template_stored) {
                 line.push('"');
                 push_member(name, value, line);
             }
         }
-        for Member { name, value } in properties.iter() {
+        for JsonMember { name, value } in properties.iter() {
             // A property yields its name to a standard field: `level` becomes `_level`, and that becomes `__level`.
             let bare = name.trim_start_matches('_');
             let is_taken =

@@ -6,7 +6,7 @@ use std::collections::HashMap;
 
 use larch_ingest_rules::IngestRules;
 
-use super::object::{Member, for_each_element, unquoted};
+use super::object::{JsonMember, for_each_element, unquoted};
 
 /// Bytes that values may add to any message. A larger event may add twice its size, which has room for each property
 /// once, with its quotes escaped.
@@ -31,7 +31,7 @@ enum Token<'t> {
 /// it has no property, if the message has grown too much, or if `rules` would not recognize its value in the message.
 pub(super) fn render(
     template: &str,
-    properties: &[Member<'_>],
+    properties: &[JsonMember<'_>],
     renderings: Option<&str>,
     event_bytes: usize,
     rules: Option<&IngestRules>,

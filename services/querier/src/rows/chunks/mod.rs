@@ -8,4 +8,4 @@ mod units;
 pub(crate) use reader::{ChunkPlace, Pages, Reader, invalid_plan};
 pub(crate) use received::ReceivedPages;
 pub(crate) use ties::{LateStamps, LateTie};
-pub(crate) use units::{PlannedUnits, Unit, check_format, group_chunks, is_unit_full};
+pub(crate) use units::{PlannedUnits, ReadUnit, check_format, group_chunks, is_unit_full};

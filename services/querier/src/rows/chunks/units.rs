@@ -15,7 +15,7 @@ const UNIT_CHUNKS: usize = 16;
 
 /// Neighbouring chunks, and their time range.
 #[derive(Debug)]
-pub(crate) struct Unit {
+pub(crate) struct ReadUnit {
     /// Index of the segment in the plan.
     pub(crate) segment: usize,
     pub(crate) chunks: Vec<(Arc<ChunkPlace>, PlannedChunk)>,
@@ -29,7 +29,7 @@ pub(crate) struct PlannedUnits {
     /// Labels of the streams of each segment.
     pub(crate) streams: Vec<Vec<String>>,
     /// The unit to read first is last.
-    pub(crate) units: Vec<Unit>,
+    pub(crate) units: Vec<ReadUnit>,
 }
 
 pub(crate) fn group_chunks(
@@ -41,7 +41,7 @@ pub(crate) fn group_chunks(
     for (number, segment) in segments.into_iter().enumerate() {
         check_format(&segment)?;
         let entry = Arc::new(segment.entry);
-        let mut unit: Option<Unit> = None;
+        let mut unit: Option<ReadUnit> = None;
         for chunk in segment.chunks {
             let place = ChunkPlace::of(&entry, &chunk.directory)?;
             let bytes: u64 = chunk.pages.iter().map(|page| u64::from(page.bytes)).sum();
@@ -49,7 +49,7 @@ pub(crate) fn group_chunks(
                 Some(unit) if !is_unit_full(unit.chunks.len(), unit.bytes + bytes) => {
                     unit.add(place, chunk, bytes)
                 }
-                _ => units.extend(unit.replace(Unit::new(number, place, chunk, bytes))),
+                _ => units.extend(unit.replace(ReadUnit::new(number, place, chunk, bytes))),
             }
         }
         units.extend(unit);
@@ -78,7 +78,7 @@ pub(crate) const fn is_unit_full(chunks: usize, bytes: u64) -> bool {
     chunks >= UNIT_CHUNKS || bytes > UNIT_BYTES
 }
 
-impl Unit {
+impl ReadUnit {
     fn new(segment: usize, place: Arc<ChunkPlace>, chunk: PlannedChunk, bytes: u64) -> Self {
         let first = chunk.first;
         let last = chunk.last;

@@ -19,7 +19,7 @@ const DETAILS: Columns =
 /// A chunk with its matching rows. The next row is last.
 pub(super) struct OpenChunk {
     pub(super) segment: usize,
-    pub(super) rows: Vec<RowPlace>,
+    pub(super) rows: Vec<PlaceInChunk>,
     /// Matching lines, concatenated. `starts` has the offset of each line, and the end of the last one.
     lines: Bytes,
     starts: Vec<u32>,
@@ -31,7 +31,7 @@ pub(super) struct OpenChunk {
 }
 
 #[derive(Debug, Clone, Copy)]
-pub(super) struct RowPlace {
+pub(super) struct PlaceInChunk {
     pub(super) time: i64,
     /// Number of the stream in the plan.
     pub(super) stream: u32,
@@ -41,7 +41,7 @@ pub(super) struct RowPlace {
 }
 
 impl OpenChunk {
-    pub(super) fn line(&self, place: RowPlace) -> Bytes {
+    pub(super) fn line(&self, place: PlaceInChunk) -> Bytes {
         let at = |number: u32| self.starts.get(number as usize).map_or(0, |start| *start as usize);
         self.lines.slice(at(place.line)..at(place.line + 1))
     }
@@ -49,7 +49,7 @@ impl OpenChunk {
 
 /// Matching rows, with their lines and offsets if these have been fetched.
 struct CandidateRows {
-    rows: Vec<RowPlace>,
+    rows: Vec<PlaceInChunk>,
     lines: Option<(Vec<u8>, Vec<u32>)>,
 }
 
@@ -106,7 +106,7 @@ async fn open_chunk(
         Direction::Backward => rows.sort_by_key(|row| row.time),
     }
     let page_bytes: usize = kept.iter().map(|(_, page)| page.len()).sum();
-    let bytes = lines.len() + rows.len() * (size_of::<RowPlace>() + size_of::<u32>()) + 2 * page_bytes;
+    let bytes = lines.len() + rows.len() * (size_of::<PlaceInChunk>() + size_of::<u32>()) + 2 * page_bytes;
     let stamps = LateStamps::new(Arc::clone(reader), Arc::clone(&place));
     let details = place.directory.chunk(kept);
     Ok(Some(OpenChunk { segment, rows, lines: lines.into(), starts, details, stamps, bytes }))
@@ -133,7 +133,7 @@ async fn find_candidates(
                 let Some(time) = times.get(row as usize).copied() else { return Ok(None) };
                 if inner.has_time(time) {
                     rows.push(row);
-                    places.push(RowPlace { time, stream: run.stream, row, line: 0 });
+                    places.push(PlaceInChunk { time, stream: run.stream, row, line: 0 });
                 }
             }
         }
@@ -155,7 +155,7 @@ fn filter_lines(
     reader: &Reader,
     chunk: &Chunk,
     rows: Vec<u32>,
-    mut places: Vec<RowPlace>,
+    mut places: Vec<PlaceInChunk>,
 ) -> Result<CandidateRows, ReadError> {
     let mut decoder = Decoder::new();
     if !reader.needles.is_empty() {

@@ -28,7 +28,7 @@ use crate::rows::{
 use crate::task::Task;
 use chunks::{LogChunk, LogChunks};
 use ingester_rows::IngesterEntries;
-use step::{ChunkWork, StepFailure, process_chunks};
+use step::{LogChunkWork, StepFailure, process_chunks};
 
 /// Most chunks that are fetched together. Their lines are in memory at the same time.
 const MAX_BATCH: usize = 8;
@@ -144,8 +144,8 @@ impl Scan<'_> {
 
     /// Fetches the columns for filters first, and the others only for chunks with matching rows.
     async fn read_batch(&self, chunks: Vec<LogChunk>) -> Result<(), CallError> {
-        let mut works: Vec<ChunkWork> =
-            chunks.into_iter().map(|chunk| ChunkWork::new(chunk, &self.query)).collect();
+        let mut works: Vec<LogChunkWork> =
+            chunks.into_iter().map(|chunk| LogChunkWork::new(chunk, &self.query)).collect();
         while !works.is_empty() {
             self.fetch(&mut works).await?;
             works = self.process(works).await?;
@@ -154,12 +154,12 @@ impl Scan<'_> {
     }
 
     /// Fetches the next pages of each chunk, with one request for each segment.
-    async fn fetch(&self, works: &mut [ChunkWork]) -> Result<(), CallError> {
-        let mut segments: Vec<SegmentId> = works.iter().map(ChunkWork::segment).collect();
+    async fn fetch(&self, works: &mut [LogChunkWork]) -> Result<(), CallError> {
+        let mut segments: Vec<SegmentId> = works.iter().map(LogChunkWork::segment).collect();
         segments.sort_unstable();
         segments.dedup();
         for segment in segments {
-            let mut of_segment: Vec<&mut ChunkWork> =
+            let mut of_segment: Vec<&mut LogChunkWork> =
                 works.iter_mut().filter(|work| work.segment() == segment).collect();
             let Some((reader, entry)) = of_segment.first().map(|work| work.place()) else { continue };
             let pages = of_segment.iter().map(|work| work.next_pages()).collect();
@@ -172,11 +172,11 @@ impl Scan<'_> {
     }
 
     /// Returns the chunks that need more columns.
-    async fn process(&self, works: Vec<ChunkWork>) -> Result<Vec<ChunkWork>, CallError> {
+    async fn process(&self, works: Vec<LogChunkWork>) -> Result<Vec<LogChunkWork>, CallError> {
         let (mut thread, permit) = self.threads.take().await?;
         let query = Arc::clone(&self.query);
         let totals = Arc::clone(&self.chunk_totals);
-        let step = self.task.scan(works.iter().map(ChunkWork::raw_bytes).sum(), move |stop| {
+        let step = self.task.scan(works.iter().map(LogChunkWork::raw_bytes).sum(), move |stop| {
             let incomplete = process_chunks(works, &query, &mut thread, &totals, || stop.is_set());
             (thread, incomplete)
         });

@@ -15,7 +15,7 @@ use crate::scan::threads::Thread;
 use crate::scan::totals::ChunkTotals;
 
 /// A chunk, and the pages that have been fetched.
-pub(super) struct ChunkWork {
+pub(super) struct LogChunkWork {
     chunk: LogChunk,
     /// The chunk with its lines, and the matching rows. `None` until the lines are filtered.
     filtered: Option<(Chunk, Survivors)>,
@@ -32,12 +32,12 @@ pub(super) struct StepFailure {
 
 /// Processes chunks until the query is cancelled. Returns those that need more columns.
 pub(super) fn process_chunks(
-    works: Vec<ChunkWork>,
+    works: Vec<LogChunkWork>,
     query: &LogQuery,
     thread: &mut Thread<LogEntries>,
     totals: &ChunkTotals,
     is_stopped: impl Fn() -> bool,
-) -> Result<Vec<ChunkWork>, StepFailure> {
+) -> Result<Vec<LogChunkWork>, StepFailure> {
     let mut incomplete = Vec::new();
     for work in works {
         // The query was cancelled, so its partial results are not needed.
@@ -52,7 +52,7 @@ pub(super) fn process_chunks(
     Ok(incomplete)
 }
 
-impl ChunkWork {
+impl LogChunkWork {
     /// With line filters, most chunks have no matching row. So only their lines and times are fetched first.
     pub(super) fn new(chunk: LogChunk, query: &LogQuery) -> Self {
         let next_columns = vec![Column::Times, Column::Lines, Column::Head, Column::Narrow, Column::Wide];

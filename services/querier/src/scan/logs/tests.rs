@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use larch_engine::{ChunkRows, KnownStream, LogQuery, StreamLabels, StreamRows};
-use larch_logql::{Direction as Order, EvalLimits, LogParams, parse_log};
+use larch_logql::{EvalLimits, LogParams, parse_log};
 use larch_proto::{Direction, Partition, SegmentEntry};
 use larch_runtime::Env;
 use larch_segment::{
@@ -16,7 +16,7 @@ use larch_telemetry::Registry;
 use larch_types::{ByteSize, Labels, NodeId, PushStamp, SegmentId, Span, StreamId, Timestamp};
 
 use super::chunks::LogChunk;
-use super::step::{ChunkWork, process_chunks};
+use super::step::{LogChunkWork, process_chunks};
 use crate::cpu::Cpu;
 use crate::metrics::Metrics;
 use crate::rows::{ChunkPlace, Read, Reader, SegmentTotals};
@@ -81,7 +81,7 @@ fn reader(totals: &SegmentTotals) -> Arc<Reader> {
 }
 
 /// Chunks whose pages have all been fetched.
-fn works(count: usize, query: &LogQuery, totals: &SegmentTotals) -> Vec<ChunkWork> {
+fn works(count: usize, query: &LogQuery, totals: &SegmentTotals) -> Vec<LogChunkWork> {
     let labels: Labels = r#"{app="a"}"#.parse().unwrap();
     let (bytes, entry) = segment(&labels);
     let opened = Segment::open(&bytes, bytes.len() as u64).unwrap();
@@ -118,7 +118,7 @@ fn works(count: usize, query: &LogQuery, totals: &SegmentTotals) -> Vec<ChunkWor
             first: start,
             last: Timestamp::from_secs(ROWS.into()),
         };
-        let mut work = ChunkWork::new(chunk, query);
+        let mut work = LogChunkWork::new(chunk, query);
         work.add(pages.clone());
         works.push(work);
     }
@@ -130,7 +130,7 @@ fn read_until(most: u64) -> u64 {
     let params = LogParams {
         start: Timestamp::EPOCH,
         end: Timestamp::from_secs(1000),
-        direction: Order::Forward,
+        direction: Direction::Forward,
         limit: 1000,
         interval: Span::ZERO,
         now: Timestamp::EPOCH,
