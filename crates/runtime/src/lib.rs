@@ -56,8 +56,9 @@ pub use reload::FileWatch;
 pub use scope::{LateTasks, Scope, TaskFailure};
 
 pub use server::{
-    AdminPages, BodyError, BoundedBody, BuildDetails, ExtraPort, Guard, MemberTrust, Routes, SECRET_HEADERS,
-    Server, json, mark_authenticated, plain, raise_descriptor_limit,
+    AdminPages, BodyError, BoundedBody, BuildDetails, ExtraPort, FramePoll, Guard, MemberTrust, Routes,
+    SECRET_HEADERS, Server, data_bytes, intercept_body, json, mark_authenticated, plain,
+    raise_descriptor_limit,
 };
 pub use settings::{ClientAuthType, ServerSettings, ServerTlsSettings, TlsVersion, client_tls_files};
 pub use signal::Signals;

@@ -149,7 +149,7 @@ impl Scan {
 mod tests {
     use super::*;
     use crate::frame::encode;
-    use crate::fuzz::Memory;
+    use crate::memory_file::MemoryFile;
 
     fn frame(number: u64, record: &[u8]) -> Vec<u8> {
         let mut out = Vec::new();
@@ -160,7 +160,7 @@ mod tests {
     /// Record numbers, and damage as offset and length.
     fn found(bytes: Vec<u8>) -> Vec<Result<u64, (u64, u64)>> {
         let end = bytes.len() as u64;
-        let mut scan = Scan::new(Box::new(Memory(bytes)), 1, false, end);
+        let mut scan = Scan::new(Box::new(MemoryFile(bytes)), 1, false, end);
         let mut all = Vec::new();
         while let Some(found) = scan.next().unwrap() {
             all.push(match found {

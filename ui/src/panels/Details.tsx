@@ -3,7 +3,7 @@
 import { useState } from "preact/hooks";
 import type { Caller } from "../api/http";
 import { type Row, readRows } from "../api/logs";
-import { columns, presentRange, type Search, toggleColumn } from "../explore/search";
+import { presentRange, type Search } from "../explore/search";
 import { type Field, fieldsOf, isStructured } from "../lines/fields";
 import { levelOf, SHOWN_LENGTH, shorten, toneOf, visible } from "../lines/summary";
 import { rewritesRows, searchedTexts } from "../logql/edit";
@@ -19,6 +19,7 @@ import { tenant } from "../state/session";
 import { absolute, sharedLink, view } from "../state/view";
 import { formatCount, formatNanos } from "../time/format";
 import { MINUTE, millisOf, type Range } from "../time/range";
+import { ColumnButton } from "./ColumnButton";
 import { knownSources } from "./Fields";
 import { applyFilter } from "./filter";
 import styles from "./Panels.module.css";
@@ -166,14 +167,7 @@ function FieldLine({ field, requestRange }: { field: Field; requestRange: Range 
         {source && (
           <Button isSmall kind="quiet" icon="minus" label={`Exclude ${name}`} onClick={filter(true)} />
         )}
-        <Button
-          isSmall
-          kind="quiet"
-          icon="column"
-          label={`Column ${name}`}
-          aria-pressed={columns.value.includes(name)}
-          onClick={() => toggleColumn(name)}
-        />
+        <ColumnButton name={name} />
         <Button isSmall kind="quiet" icon="copy" label={`Copy ${name}`} onClick={() => copy(value, name)} />
       </span>
     </li>

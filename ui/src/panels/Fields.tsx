@@ -3,7 +3,7 @@
 import { signal } from "@preact/signals";
 import { useMemo, useState } from "preact/hooks";
 import { type CountedField, type Row, readFields } from "../api/logs";
-import { columns, presentRange, type Search, toggleColumn } from "../explore/search";
+import { presentRange, type Search } from "../explore/search";
 import { fieldsOf } from "../lines/fields";
 import { shorten } from "../lines/summary";
 import { filterOn, type Source, withAllValues } from "../logql/edit";
@@ -13,6 +13,7 @@ import { isNarrow } from "../state/preferences";
 import { useResource } from "../state/resource";
 import { tenant } from "../state/session";
 import { formatCount, formatShort, plural } from "../time/format";
+import { ColumnButton } from "./ColumnButton";
 import styles from "./Fields.module.css";
 import { applyFilter, toggleFilter } from "./filter";
 
@@ -146,14 +147,7 @@ function Field({ name, search, waits, startsGroup }: FieldProps) {
           <Icon name={isOpen ? "down" : "right"} />
           <span class="cut">{name}</span>
         </button>
-        <Button
-          isSmall
-          kind="quiet"
-          icon="column"
-          label={`Column ${name}`}
-          aria-pressed={columns.value.includes(name)}
-          onClick={() => toggleColumn(name)}
-        />
+        <ColumnButton name={name} />
       </div>
       {isOpen && <Values name={name} search={search} waits={waits} />}
     </li>

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use axum::body::Body;
-use bytes::Bytes;
 use http::Method;
 use http::header::CONTENT_TYPE;
 use http::request::Parts;
-use http_body::{Body as HttpBody, Frame, SizeHint};
+use http_body::{Body as _, Frame};
 use larch_api::Denial;
 use larch_logql::MAX_QUERY_BYTES;
+use larch_runtime::{FramePoll, intercept_body};
 use parking_lot::Mutex;
 
 use super::allowance::QueryAllowance;
@@ -50,9 +50,8 @@ enum CapturedBody {
     Prefix(Vec<u8>),
 }
 
-/// A body that fails instead of ending if the query in its form is refused. So its handler never runs that query.
-struct CopiedBody {
-    body: Body,
+/// Lets a body fail instead of ending if the query in its form is refused. So its handler never runs that query.
+struct BodyCopier {
     captured: Arc<Mutex<CapturedBody>>,
     allowance: QueryAllowance,
 }
@@ -90,8 +89,8 @@ impl Capture {
             return Ok((Self { url, body: None }, body));
         };
         let captured = Arc::new(Mutex::new(captured));
-        let copied = CopiedBody { body, captured: Arc::clone(&captured), allowance };
-        Ok((Self { url, body: Some(captured) }, Body::new(copied)))
+        let copier = BodyCopier { captured: Arc::clone(&captured), allowance };
+        Ok((Self { url, body: Some(captured) }, intercept_body(body, move |body, cx| copier.poll(body, cx))))
     }
 
     /// The reason why the body has failed, if the query in its form was refused.
@@ -192,32 +191,18 @@ impl CapturedBody {
     }
 }
 
-impl HttpBody for CopiedBody {
-    type Data = Bytes;
-    type Error = axum::Error;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
-        let frame = ready!(Pin::new(&mut self.body).poll_frame(cx)?);
+impl BodyCopier {
+    fn poll(&self, mut body: Pin<&mut Body>, cx: &mut Context<'_>) -> FramePoll {
+        let frame = ready!(body.as_mut().poll_frame(cx)?);
         let mut captured = self.captured.lock();
         if let Some(data) = frame.as_ref().and_then(Frame::data_ref) {
             captured.feed(data);
         }
         // A reader that knows the length may stop at the last frame.
-        if frame.is_none() || self.body.is_end_stream() || self.body.size_hint().upper() == Some(0) {
+        if frame.is_none() || body.is_end_stream() || body.size_hint().upper() == Some(0) {
             captured.end(&self.allowance).map_err(axum::Error::new)?;
         }
         Poll::Ready(frame.map(Ok))
-    }
-
-    fn is_end_stream(&self) -> bool {
-        self.body.is_end_stream()
-    }
-
-    fn size_hint(&self) -> SizeHint {
-        self.body.size_hint()
     }
 }
 

@@ -1,18 +1,16 @@
 //! Follows a request to its end. The record is made on drop, so a client that disconnects is recorded too.
 
-use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::task::{Context, Poll};
 
 use axum::body::Body;
 use axum::response::Response;
 use bytes::Bytes;
 use http::StatusCode;
-use http_body::{Frame, SizeHint};
+use http_body::Frame;
 use http_body_util::BodyExt;
 use larch_api::Denial;
-use larch_runtime::plain;
+use larch_runtime::{data_bytes, plain};
 use larch_types::ErrorKind;
 
 use super::capture::Capture;
@@ -38,11 +36,6 @@ pub(super) struct PendingSummary<'a> {
     received: Arc<AtomicU64>,
 }
 
-struct CountedBody {
-    body: Body,
-    pending: PendingRecord,
-}
-
 impl PendingRecord {
     pub(super) fn new(journal: &Arc<Journal>, mut record: Record, rank: Rank, capture: Capture) -> Self {
         record.caller.status = Some(CANCELLED);
@@ -59,7 +52,11 @@ impl PendingRecord {
         if response.status().is_informational() {
             return response;
         }
-        response.map(|body| Body::new(CountedBody { body, pending: self }))
+        response.map(|body| Body::new(body.inspect_frame(move |frame| self.count(frame))))
+    }
+
+    fn count(&mut self, frame: &Frame<Bytes>) {
+        *self.record.bytes.get_or_insert(0) += data_bytes(frame);
     }
 }
 
@@ -96,30 +93,6 @@ impl Drop for PendingSummary<'_> {
     }
 }
 
-impl http_body::Body for CountedBody {
-    type Data = Bytes;
-    type Error = axum::Error;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
-        let polled = Pin::new(&mut self.body).poll_frame(cx);
-        if let (Poll::Ready(Some(Ok(frame))), Some(bytes)) = (&polled, &mut self.pending.record.bytes) {
-            *bytes += data_bytes(frame);
-        }
-        polled
-    }
-
-    fn is_end_stream(&self) -> bool {
-        self.body.is_end_stream()
-    }
-
-    fn size_hint(&self) -> SizeHint {
-        self.body.size_hint()
-    }
-}
-
 pub(super) fn answer_denial(denial: &Denial) -> Response {
     let status = StatusCode::from_u16(denial.kind.http()).unwrap_or(StatusCode::FORBIDDEN);
     plain(status, format!("{denial}\n"))
@@ -132,8 +105,4 @@ fn status_of(response: &Response) -> u16 {
         None | Some(0) => response.status().as_u16(),
         Some(code) => ErrorKind::from_grpc(code).http(),
     }
-}
-
-fn data_bytes(frame: &Frame<Bytes>) -> u64 {
-    frame.data_ref().map_or(0, |data| data.len() as u64)
 }

@@ -1,4 +1,4 @@
-//! Request bodies with limits on size and time.
+//! Request bodies with limits on size and time, and bodies that are watched while they are read.
 
 use std::error::Error;
 use std::future::Future;
@@ -83,8 +83,46 @@ impl<B: Body<Data = Bytes, Error: Error + 'static> + Unpin> Body for BoundedBody
     }
 }
 
-/// Trailers count as empty.
-pub(super) fn data_bytes(frame: &Frame<Bytes>) -> u64 {
+/// The result of polling a body.
+pub type FramePoll = Poll<Option<Result<Frame<Bytes>, axum::Error>>>;
+
+/// Returns a body that calls `poll` for each frame of `inner`. It reports the size and the end of `inner`, so `poll` must
+/// pass on its bytes unchanged, or fail.
+pub fn intercept_body<F>(inner: axum::body::Body, poll: F) -> axum::body::Body
+where
+    F: FnMut(Pin<&mut axum::body::Body>, &mut Context<'_>) -> FramePoll + Send + Unpin + 'static,
+{
+    axum::body::Body::new(InterceptedBody { inner, poll })
+}
+
+struct InterceptedBody<F> {
+    inner: axum::body::Body,
+    poll: F,
+}
+
+impl<F> Body for InterceptedBody<F>
+where
+    F: FnMut(Pin<&mut axum::body::Body>, &mut Context<'_>) -> FramePoll + Unpin,
+{
+    type Data = Bytes;
+    type Error = axum::Error;
+
+    fn poll_frame(self: Pin<&mut Self>, cx: &mut Context<'_>) -> FramePoll {
+        let Self { inner, poll } = self.get_mut();
+        poll(Pin::new(inner), cx)
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.inner.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.inner.size_hint()
+    }
+}
+
+/// The payload of a frame. Trailers count as empty.
+pub fn data_bytes(frame: &Frame<Bytes>) -> u64 {
     frame.data_ref().map_or(0, |data| data.len() as u64)
 }
 

@@ -29,7 +29,7 @@ mod unread;
 pub use admin::{AdminPages, BuildDetails};
 pub use anonymous::mark_authenticated;
 pub use answers::{json, plain};
-pub use body::{BodyError, BoundedBody};
+pub use body::{BodyError, BoundedBody, FramePoll, data_bytes, intercept_body};
 pub use descriptors::raise_descriptor_limit;
 pub use extra_port::ExtraPort;
 pub use handshake::MemberTrust;

@@ -14,7 +14,7 @@ use axum::response::Response;
 use bytes::Bytes;
 use futures_util::FutureExt;
 use http::{HeaderMap, Method, StatusCode};
-use http_body::{Frame, SizeHint};
+use http_body::{Body as _, Frame};
 use http_body_util::BodyExt;
 use larch_telemetry::{GaugeGuard, join_trace};
 use larch_types::{ErrorKind, Monotonic, RequestId, TraceContext};
@@ -22,7 +22,7 @@ use tracing::{Instrument, Span, debug, error, field, info, info_span, warn};
 
 use crate::scope::panic_message;
 use crate::server::answers::{method_not_allowed, plain};
-use crate::server::body::data_bytes;
+use crate::server::body::{FramePoll, data_bytes, intercept_body};
 use crate::server::observer::{Observer, Protocol};
 use crate::server::request_id::{header_value, request_id};
 
@@ -82,7 +82,8 @@ pub(crate) async fn observe(State(observer): State<Arc<Observer>>, request: Requ
     let mut response = answering.instrument(span).await;
     response.headers_mut().insert(RequestId::HEADER, header_value(&record.request_id));
     record.set_outcome(&response);
-    response.map(|body| Body::new(ObservedBody { body, record }))
+    // The record is written when the body is dropped.
+    response.map(|body| intercept_body(body, move |body, cx| record.poll_response(body, cx)))
 }
 
 impl Record {
@@ -127,6 +128,18 @@ impl Record {
             received.fetch_add(data_bytes(frame), Ordering::Relaxed);
         };
         (record, request.map(|body| Body::new(body.inspect_frame(count))))
+    }
+
+    /// Counts the bytes of the response, and reads the status from its trailers.
+    fn poll_response(&mut self, body: Pin<&mut Body>, cx: &mut Context<'_>) -> FramePoll {
+        let polled = self.span.in_scope(|| body.poll_frame(cx));
+        if let Poll::Ready(Some(Ok(frame))) = &polled {
+            self.sent += data_bytes(frame);
+            if let (Outcome::Grpc(status), Some(trailers)) = (&mut self.outcome, frame.trailers_ref()) {
+                *status = grpc_status(trailers);
+            }
+        }
+        polled
     }
 
     /// Reads the status from the head of the response.
@@ -207,39 +220,4 @@ fn format_headers(headers: &HeaderMap, hidden: &[String]) -> String {
         }
     }
     out
-}
-
-/// Response body. The record is written when it ends.
-struct ObservedBody {
-    body: Body,
-    record: Record,
-}
-
-impl http_body::Body for ObservedBody {
-    type Data = Bytes;
-    type Error = axum::Error;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
-        let this = &mut *self;
-        let polled = this.record.span.in_scope(|| Pin::new(&mut this.body).poll_frame(cx));
-        if let Poll::Ready(Some(Ok(frame))) = &polled {
-            this.record.sent += data_bytes(frame);
-            if let (Outcome::Grpc(status), Some(trailers)) = (&mut this.record.outcome, frame.trailers_ref())
-            {
-                *status = grpc_status(trailers);
-            }
-        }
-        polled
-    }
-
-    fn is_end_stream(&self) -> bool {
-        self.body.is_end_stream()
-    }
-
-    fn size_hint(&self) -> SizeHint {
-        self.body.size_hint()
-    }
 }

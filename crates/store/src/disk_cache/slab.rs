@@ -18,7 +18,7 @@ use std::io;
 use std::time::Duration;
 
 use larch_types::{SegmentId, Timestamp};
-use larch_wal::{DirFile, FileName};
+use larch_wal::{DirFile, FileName, MemoryFile};
 use xxhash_rust::xxh3::{Xxh3, xxh3_64};
 
 use super::entry::{EntryHeader, EntryKey, EntryKind, MAX_HEAD_BYTES, u32_at, u64_at};
@@ -188,7 +188,7 @@ fn read(file: &dyn DirFile, offset: u64, bytes: u64) -> io::Result<Vec<u8>> {
 /// Fuzz target: reads any bytes as a slab. All entries must lie inside the file, and changed entries must not be
 /// readable.
 pub fn fuzz_slab(bytes: &[u8]) {
-    let memory = Memory(bytes.to_vec());
+    let memory = MemoryFile(bytes.to_vec());
     // Reading from memory does not fail.
     let Ok(found) = find_entries(&memory, 7, 1000) else { return };
     assert!(found.rows.len() <= 1000);
@@ -212,33 +212,4 @@ pub fn slab_examples() -> Vec<Vec<u8>> {
     let row = Row { digest: key.digest(), offset: HEADER_BYTES as u32, bytes: key.entry_bytes() as u32 };
     let table = encode_table(&[row, Row { bytes: 0, ..row }], torn.len() as u32);
     vec![encode_header(7), torn.clone(), [torn, table].concat()]
-}
-
-/// A read-only file in memory.
-#[derive(Debug)]
-struct Memory(Vec<u8>);
-
-impl DirFile for Memory {
-    fn append(&mut self, _: &[u8]) -> io::Result<()> {
-        Err(io::ErrorKind::Unsupported.into())
-    }
-
-    fn sync(&mut self) -> io::Result<()> {
-        Ok(())
-    }
-
-    fn read_at(&self, offset: u64, buffer: &mut [u8]) -> io::Result<usize> {
-        let start = usize::try_from(offset).unwrap_or(usize::MAX).min(self.0.len());
-        let read = buffer.len().min(self.0.len() - start);
-        buffer[..read].copy_from_slice(&self.0[start..start + read]);
-        Ok(read)
-    }
-
-    fn size(&self) -> io::Result<u64> {
-        Ok(self.0.len() as u64)
-    }
-
-    fn is_in_place(&self) -> io::Result<bool> {
-        Ok(true)
-    }
 }
