@@ -224,7 +224,7 @@ impl StoredCredentials {
             bytes => bytes?,
         };
         let record = serde_json::from_slice::<KeyRecord>(&bytes).map_err(|error| error.to_string());
-        match record.and_then(KeyRecord::compile) {
+        match record.and_then(|record| record.compile().map_err(|error| error.to_string())) {
             Ok(known) if known.id == id => Ok(Some(known)),
             Ok(_) => Err(StoredError::Damaged { key, reason: "it has the id of another key".to_owned() }),
             Err(reason) => Err(StoredError::Damaged { key, reason }),

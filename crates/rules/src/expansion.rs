@@ -226,7 +226,7 @@ mod tests {
         assert_eq!(advance(&mut expansion, texts), Ok(Progress::Needs("x".to_owned())));
         expansion.answer("x".to_owned(), Ok(vec![sample("", 7.0)]));
         assert_eq!(advance(&mut expansion, texts), Ok(Progress::Needs("y".to_owned())));
-        expansion.answer("y".to_owned(), Err("refused".to_owned()));
+        expansion.answer("y".to_owned(), Err("refused".into()));
         let Ok(Progress::Done(found)) = advance(&mut expansion, texts) else { panic!("a query is missing") };
         let text = &found[0].annotations["s"];
         assert!(text.starts_with("<error expanding template: ") && text.contains("refused"), "{text}");

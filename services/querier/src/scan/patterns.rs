@@ -13,7 +13,7 @@ use larch_proto::CountedLabels;
 use larch_rpc::CallError;
 use larch_segment::{Chunk, Decoder};
 
-use super::full::{ChunkSink, OpenScan, ScanReport, Unit, open_scan};
+use super::full::{ChunkSink, FullScanUnit, OpenScan, ScanReport, open_scan};
 use super::ingester_rows::RowSink;
 use crate::rows::{Read, to_call_error};
 use crate::task::Task;
@@ -27,7 +27,8 @@ pub(crate) async fn scan_patterns(
     let read = Read { labels: Arc::new(CountedLabels::Only(BTreeSet::new())), ..read };
     let OpenScan { scan, partial: mut counts, units, mut report } =
         open_scan(task, Arc::new(query), &read).await?;
-    let (with_copies, others): (Vec<Unit>, Vec<Unit>) = units.into_iter().partition(Unit::is_contested);
+    let (with_copies, others): (Vec<FullScanUnit>, Vec<FullScanUnit>) =
+        units.into_iter().partition(FullScanUnit::is_contested);
     for (units, at_once) in [(with_copies, 1), (others, scan.units_at_once())] {
         let calls = units.into_iter().map(|unit| scan.read_unit(unit));
         let mut running = stream::iter(calls).buffered(at_once);

@@ -8,7 +8,7 @@ use larch_logql::EvalError;
 use larch_rpc::CallError;
 use larch_segment::{Chunk, Decoder, Section};
 
-use super::full::{ChunkSink, OpenScan, ScanReport, Unit, open_scan};
+use super::full::{ChunkSink, FullScanUnit, OpenScan, ScanReport, open_scan};
 use super::ingester_rows::RowSink;
 use crate::rows::Read;
 use crate::task::Task;
@@ -20,7 +20,7 @@ pub(crate) async fn scan_table(
 ) -> Result<(Vec<PartialTable>, ScanReport), CallError> {
     let OpenScan { scan, partial, mut units, mut report } = open_scan(task, Arc::clone(&query), read).await?;
     // The first units lower the cutoff of a limit, so that later ones need not be fetched.
-    let rank = |unit: &Unit| unit.rows().filter_map(|rows| query.rank(rows)).min();
+    let rank = |unit: &FullScanUnit| unit.rows().filter_map(|rows| query.rank(rows)).min();
     units.sort_by_cached_key(rank);
     let calls = units.into_iter().filter_map(|unit| rank(&unit).map(|_| scan.add_unit(unit)));
     let mut running = stream::iter(calls).buffer_unordered(scan.units_at_once());

@@ -10,7 +10,7 @@ use larch_proto::{Direction, PlannedChunk};
 use larch_rpc::CallError;
 use larch_segment::{Chunk, Columns, Decoder, ReadError};
 
-use crate::rows::chunks::{ChunkPlace, LateStamps, Pages, Reader, Unit, invalid_plan};
+use crate::rows::chunks::{ChunkPlace, LateStamps, Pages, ReadUnit, Reader, invalid_plan};
 
 const LINES: Columns = Columns { lines: true, lengths: false, metadata: false, levels: false, stamps: false };
 const DETAILS: Columns =
@@ -54,7 +54,7 @@ struct CandidateRows {
 }
 
 /// Opens the chunks of a unit. Omits chunks without matching rows.
-pub(super) async fn open(reader: Arc<Reader>, unit: Unit) -> Result<Vec<OpenChunk>, CallError> {
+pub(super) async fn open(reader: Arc<Reader>, unit: ReadUnit) -> Result<Vec<OpenChunk>, CallError> {
     let mut first = Vec::with_capacity(unit.chunks.len());
     for (place, chunk) in &unit.chunks {
         let is_inside = reader.has_time(chunk.first.nanos()) && reader.has_time(chunk.last.nanos());

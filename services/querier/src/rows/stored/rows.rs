@@ -15,7 +15,7 @@ use larch_types::{TenantId, Timestamp};
 
 use super::open::{OpenChunk, open};
 use crate::rows::budget::Budget;
-use crate::rows::chunks::{PlannedUnits, Reader, Unit, group_chunks, invalid_plan};
+use crate::rows::chunks::{PlannedUnits, ReadUnit, Reader, group_chunks, invalid_plan};
 use crate::rows::row::QueryRow;
 use crate::rows::stream::{Stream, Streams};
 
@@ -30,7 +30,7 @@ pub(crate) struct StoredRows {
     /// Streams of each planned segment.
     streams: Vec<Vec<PlannedStream>>,
     /// The next unit is last.
-    unopened: Vec<Unit>,
+    unopened: Vec<ReadUnit>,
     /// Units that are being opened: the time of their first row, and their number of chunks.
     coming: VecDeque<(Timestamp, usize)>,
     opening: FuturesOrdered<BoxFuture<'static, Result<Vec<OpenChunk>, CallError>>>,
@@ -114,7 +114,7 @@ impl StoredRows {
         }
     }
 
-    fn first_time(&self, unit: &Unit) -> Timestamp {
+    fn first_time(&self, unit: &ReadUnit) -> Timestamp {
         match self.reader.direction {
             Direction::Forward => unit.first,
             Direction::Backward => unit.last,
