@@ -17,7 +17,7 @@ use crate::api::ACCESS_IS_OFF;
 use crate::grant::{AccessRole, GrantText, GrantedTenants, tenants_with};
 use crate::guard::{Gatekeeper, refusal};
 use crate::login::Logout;
-use crate::principal::{Identity, Principal};
+use crate::principal::{CallerIdentity, Principal};
 use crate::tenant_list::{SharedListing, TenantList, find_tenants};
 
 pub(crate) struct CallerApi {
@@ -73,13 +73,13 @@ async fn describe(keeper: &Gatekeeper, caller: &Principal) -> Caller {
     };
     match caller.identity.holder() {
         // Scanned bytes depend on hidden streams.
-        Identity::Key(id)
+        CallerIdentity::Key(id)
             if caller.daily_scanned_bytes.is_some()
                 && answer.grants.iter().all(|grant| grant.selectors.is_empty()) =>
         {
             answer.scanned_bytes_today = Some(keeper.budgets.account(*id).await.scanned());
         }
-        Identity::Person(person) => answer.groups = Some(person.groups.clone()),
+        CallerIdentity::Person(person) => answer.groups = Some(person.groups.clone()),
         _ => {}
     }
     answer

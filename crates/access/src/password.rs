@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use argon2::{Argon2, PasswordHash, PasswordHasher, PasswordVerifier};
+use argon2::{Argon2, PasswordHash, PasswordHasher, PasswordVerifier, password_hash};
 use larch_api::Denial;
 use larch_runtime::{Env, Random};
 use larch_types::{ErrorKind, Monotonic};
@@ -32,7 +32,7 @@ pub(crate) struct Password {
 }
 
 /// A name and a password, as a client has sent them.
-pub(crate) struct Attempt<'a> {
+pub(crate) struct PasswordAttempt<'a> {
     pub(crate) address: Option<IpAddr>,
     pub(crate) name: &'a str,
     pub(crate) password: &'a str,
@@ -58,19 +58,19 @@ struct Misses {
 type Sender = (Option<IpAddr>, String);
 
 /// The value of `password_hash` in the access file.
-pub fn hash_password(password: &str, random: &Random) -> Result<String, String> {
+pub fn hash_password(password: &str, random: &Random) -> Result<String, password_hash::Error> {
     let hash =
         Argon2::default().hash_password_with_salt(password.as_bytes(), &random.next_u128().to_le_bytes());
-    hash.map(|hash| hash.to_string()).map_err(|error| error.to_string())
+    hash.map(|hash| hash.to_string())
 }
 
 impl Password {
-    pub(crate) fn new(text: &str) -> Result<Self, String> {
-        let parsed = PasswordHash::new(text)
+    /// `None` if the text is no Argon2 hash.
+    pub(crate) fn new(text: &str) -> Option<Self> {
+        let hash = PasswordHash::new(text)
             .ok()
-            .filter(|parsed| text.starts_with("$argon2") && parsed.hash.is_some());
-        let hash = parsed.ok_or("password_hash is no Argon2 hash; `larchctl access hash` prints one")?;
-        Ok(Self { text: text.into(), hash })
+            .filter(|parsed| text.starts_with("$argon2") && parsed.hash.is_some())?;
+        Some(Self { text: text.into(), hash })
     }
 }
 
@@ -85,7 +85,7 @@ impl PasswordChecker {
     pub(crate) async fn matches(
         &self,
         password: &Arc<Password>,
-        attempt: &Attempt<'_>,
+        attempt: &PasswordAttempt<'_>,
         is_own: bool,
     ) -> Result<bool, Denial> {
         let digest = sha256_hex(attempt.password);
@@ -167,8 +167,11 @@ mod tests {
             let password =
                 Arc::new(Password::new(&hash_password("right", &world.env.random).unwrap()).unwrap());
             let checker = PasswordChecker::new(world.env.clone());
-            let from =
-                |address: &str, password| Attempt { address: address.parse().ok(), name: "ali", password };
+            let from = |address: &str, password| PasswordAttempt {
+                address: address.parse().ok(),
+                name: "ali",
+                password,
+            };
             assert_eq!(checker.matches(&password, &from("10.0.0.1", "right"), true).await, Ok(true));
             assert_eq!(checker.matches(&password, &from("10.0.0.1", "right"), false).await, Ok(false));
 

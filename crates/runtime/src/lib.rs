@@ -48,15 +48,15 @@ pub use fair::{FairQueue, Turn};
 pub use job::{Job, Next, spawn_job};
 pub use larch_http::{ClientTls, Stream, TlsError, TlsVersion};
 pub use pause::Pause;
-pub use process::{Budgets, Module, ModuleState, Process, StartError, StopPhase};
+pub use process::{Budgets, Module, ModuleState, NotReady, Process, StartError, StopPhase};
 pub use random::Random;
 pub use read_threads::ReadThreads;
 pub use reload::FileWatch;
-pub use scope::{Failure, LateTasks, Scope};
+pub use scope::{LateTasks, Scope, TaskFailure};
 
 pub use server::{
-    AdminPages, BodyError, BoundedBody, BuildDetails, ExtraPort, Guard, Handlers, MemberTrust, Routes,
-    SECRET_HEADERS, Server, json, mark_authenticated, plain, raise_descriptor_limit, success,
+    AdminPages, BodyError, BoundedBody, BuildDetails, ExtraPort, FramePoll, Guard, Handlers, MemberTrust, Routes, SECRET_HEADERS,
+    Server, data_bytes, intercept_body, json, mark_authenticated, plain, raise_descriptor_limit, success,
 };
 pub use settings::{ClientAuthType, ServerSettings, ServerTlsSettings, client_tls_files};
 pub use signal::Signals;

@@ -71,13 +71,24 @@ struct Versioned<T> {
     document: T,
 }
 
+/// The reason why readers cannot use a document of a delete request.
+#[derive(Debug, thiserror::Error)]
+pub enum InvalidDeleteDocument {
+    #[error(transparent)]
+    Json(#[from] serde_json::Error),
+    #[error("it has version {0}, but this program only reads version {VERSION}")]
+    Version(u32),
+    #[error(transparent)]
+    Query(#[from] larch_logql::ParseError),
+}
+
 pub(super) fn encode(document: &impl Serialize) -> Result<Vec<u8>, String> {
     serde_json::to_vec(&Versioned { version: VERSION, document }).map_err(|error| error.to_string())
 }
 
-pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
+pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, InvalidDeleteDocument> {
     check_version(bytes)?;
-    let Versioned { document, .. } = serde_json::from_slice(bytes).map_err(|error| error.to_string())?;
+    let Versioned { document, .. } = serde_json::from_slice(bytes)?;
     Ok(document)
 }
 

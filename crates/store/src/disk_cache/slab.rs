@@ -18,10 +18,10 @@ use std::io;
 use std::time::Duration;
 
 use larch_types::{SegmentId, Timestamp};
-use larch_wal::{DirFile, FileName};
+use larch_wal::{DirFile, FileName, MemoryFile};
 use xxhash_rust::xxh3::{Xxh3, xxh3_64};
 
-use super::entry::{EntryKey, EntryKind, Head, MAX_HEAD_BYTES, u32_at, u64_at};
+use super::entry::{EntryHeader, EntryKey, EntryKind, MAX_HEAD_BYTES, u32_at, u64_at};
 
 pub(super) const HEADER_BYTES: u64 = 24;
 pub(super) const TRAILER_BYTES: u64 = 24;
@@ -161,7 +161,7 @@ fn scan_entries(file: &dyn DirFile, size: u64, most_rows: u64) -> io::Result<Sla
     let mut at = HEADER_BYTES;
     while at < size && (found.rows.len() as u64) < most_rows {
         let bytes = read(file, at, MAX_HEAD_BYTES as u64)?;
-        let head = Head::parse(&bytes);
+        let head = EntryHeader::parse(&bytes);
         let Some(head) = head.filter(|head| at + head.entry_bytes() <= size) else {
             found.is_damaged = true;
             break;
@@ -188,14 +188,14 @@ fn read(file: &dyn DirFile, offset: u64, bytes: u64) -> io::Result<Vec<u8>> {
 /// Fuzz target: reads any bytes as a slab. All entries must lie inside the file, and changed entries must not be
 /// readable.
 pub fn fuzz_slab(bytes: &[u8]) {
-    let memory = Memory(bytes.to_vec());
+    let memory = MemoryFile(bytes.to_vec());
     // Reading from memory does not fail.
     let Ok(found) = find_entries(&memory, 7, 1000) else { return };
     assert!(found.rows.len() <= 1000);
     for row in found.rows {
         let begin = row.offset as usize;
         let end = row.offset as usize + row.bytes as usize;
-        let Some(head) = Head::parse(&bytes[begin..end]) else { continue };
+        let Some(head) = EntryHeader::parse(&bytes[begin..end]) else { continue };
         let Some(inside) = super::entry::check_range(&bytes[begin..end], &head.key) else { continue };
         let mut again = Vec::new();
         super::entry::encode_range(&mut again, &head.key, &bytes[begin..end][inside]);
@@ -212,33 +212,4 @@ pub fn slab_examples() -> Vec<Vec<u8>> {
     let row = Row { digest: key.digest(), offset: HEADER_BYTES as u32, bytes: key.entry_bytes() as u32 };
     let table = encode_table(&[row, Row { bytes: 0, ..row }], torn.len() as u32);
     vec![encode_header(7), torn.clone(), [torn, table].concat()]
-}
-
-/// A read-only file in memory.
-#[derive(Debug)]
-struct Memory(Vec<u8>);
-
-impl DirFile for Memory {
-    fn append(&mut self, _: &[u8]) -> io::Result<()> {
-        Err(io::ErrorKind::Unsupported.into())
-    }
-
-    fn sync(&mut self) -> io::Result<()> {
-        Ok(())
-    }
-
-    fn read_at(&self, offset: u64, buffer: &mut [u8]) -> io::Result<usize> {
-        let start = usize::try_from(offset).unwrap_or(usize::MAX).min(self.0.len());
-        let read = buffer.len().min(self.0.len() - start);
-        buffer[..read].copy_from_slice(&self.0[start..start + read]);
-        Ok(read)
-    }
-
-    fn size(&self) -> io::Result<u64> {
-        Ok(self.0.len() as u64)
-    }
-
-    fn is_in_place(&self) -> io::Result<bool> {
-        Ok(true)
-    }
 }

@@ -13,7 +13,7 @@ use super::feed_tracks::FeedTracks;
 use super::file_track::FileTrack;
 use super::file_tracks::{FileTracks, Origin};
 use super::flow::{Flow, Inspector};
-use super::lane::{JobSetup, Lane, Moment};
+use super::lane::{ClientLane, JobSetup, Moment};
 use super::outlet::{LimitSettings, Outlet};
 use super::positions::{self, PositionSettings};
 use crate::files::{Claims, Disk, SavedFiles};
@@ -73,7 +73,7 @@ pub(crate) enum Phase {
 pub(crate) struct Collector {
     pub(super) env: Env,
     pub(super) metrics: Metrics,
-    lanes: Vec<Arc<Lane>>,
+    lanes: Vec<Arc<ClientLane>>,
     outlets: Vec<Outlet>,
     files: FileTracks,
     feeds: FeedTracks,
@@ -127,7 +127,7 @@ impl Collector {
             job.tails_from_end &= book.since.is_none();
             let job = Arc::new(job);
             for (client, outlet) in outlets.iter().enumerate() {
-                lanes.push(Arc::new(Lane {
+                lanes.push(Arc::new(ClientLane {
                     job: Arc::clone(&job),
                     client,
                     client_key: outlet.key.clone(),

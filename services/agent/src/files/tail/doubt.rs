@@ -9,9 +9,9 @@ use std::path::Path;
 use super::{Surroundings, Tail};
 use crate::files::candidate::{Candidate, MAX_COPY_AGE_NANOS};
 use crate::files::content::Content;
-use crate::files::disk::{Identity, Stat};
+use crate::files::disk::{FileIdentity, Stat};
 use crate::files::mark;
-use crate::files::names::{origins, scheme};
+use crate::files::names::{origins,scheme};
 use crate::files::view::View;
 
 /// A path has one scheme, unless its rotation was configured anew.
@@ -22,7 +22,7 @@ const MAX_SCHEMES: usize = 8;
 pub(crate) enum Admission {
     Any,
     /// Other files may belong to the path from which this name is derived.
-    Only(Identity),
+    Only(FileIdentity),
     Nothing,
 }
 
@@ -36,7 +36,7 @@ pub(super) enum Rotation {
 }
 
 impl Admission {
-    pub(super) fn allows(self, identity: Identity) -> bool {
+    pub(super) fn allows(self, identity: FileIdentity) -> bool {
         self == Self::Any || self == Self::Only(identity)
     }
 }

@@ -9,7 +9,7 @@ use larch_types::Monotonic;
 
 use super::{MissingFile, Surroundings, Tail};
 use crate::files::claims::Claims;
-use crate::files::disk::{Identity, Stat};
+use crate::files::disk::{FileIdentity, Stat};
 use crate::files::names::is_compressed_name;
 use crate::files::view::Sibling;
 
@@ -26,9 +26,9 @@ pub(super) struct Siblings {
     /// The newest uncompressed ones, as they were last seen.
     watched: Vec<Sibling>,
     checked: Monotonic,
-    unreadable: BTreeMap<Identity, Unreadable>,
+ unreadable: BTreeMap<FileIdentity, Unreadable>,
     /// The compressed ones that expand too much.
-    pub(super) oversized: BTreeMap<Identity, Stat>,
+    pub(super) oversized: BTreeMap<FileIdentity, Stat>,
 }
 
 struct Unreadable {
@@ -81,7 +81,7 @@ impl Tail {
         unreadable: Vec<(Sibling, io::Error)>,
         now: Monotonic,
     ) {
-        let present: BTreeSet<Identity> = siblings.iter().map(|sibling| sibling.stat.identity).collect();
+        let present: BTreeSet<FileIdentity> = siblings.iter().map(|sibling| sibling.stat.identity).collect();
         self.siblings.oversized.retain(|identity, _| present.contains(identity));
         siblings.retain(|sibling| !is_compressed_name(&sibling.path));
         siblings.sort_by_key(|sibling| Reverse(sibling.stat.modified));
