@@ -24,6 +24,7 @@ mod rust_text;
 #[cfg(test)]
 mod scratch;
 mod soak;
+mod stores;
 mod tidy;
 mod tree;
 mod ui;
@@ -140,6 +141,7 @@ fn run(args: &[String]) -> Result<bool, Failure> {
             reject_arguments(command, rest)?;
             let root = find_root()?;
             Ok(peers::run(&root)?
+                && stores::run(&root)?
                 && mcp::run(&root)?
                 && oidc::run(&root)?
                 && oidc::run_keycloak(&root, rest)?

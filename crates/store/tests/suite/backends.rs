@@ -1,7 +1,5 @@
 //! Runs the same tests against every type of store.
 
-use std::io::Write;
-
 use larch_store::{Backing, StoreOptions};
 use serde_json::{Value, json};
 
@@ -41,16 +39,11 @@ async fn s3_that_refuses_and_loses_answers() {
 /// Runs against any store. `LARCH_TEST_STORE` contains a `storage_config` block as JSON, and `LARCH_TEST_STORE_KIND`
 /// its type.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs a store; `cargo xtask peers` runs it with MinIO and Azurite"]
 #[expect(clippy::disallowed_methods, reason = "the target of a test is not a setting of Larch")]
 async fn the_store_that_the_environment_names() {
-    let (Ok(settings), Ok(kind)) =
-        (std::env::var("LARCH_TEST_STORE"), std::env::var("LARCH_TEST_STORE_KIND"))
-    else {
-        // Not `eprintln!`, whose output is only shown for failed tests.
-        let why = "skipped, as LARCH_TEST_STORE and LARCH_TEST_STORE_KIND name no store";
-        writeln!(std::io::stderr(), "the_store_that_the_environment_names: {why}").unwrap();
-        return;
-    };
+    let settings = std::env::var("LARCH_TEST_STORE").expect("LARCH_TEST_STORE describes a store");
+    let kind = std::env::var("LARCH_TEST_STORE_KIND").expect("LARCH_TEST_STORE_KIND names its type");
     let settings: Value = serde_json::from_str(&settings).unwrap();
     conformance(&open(&settings, &kind)).await;
 }
