@@ -1,8 +1,7 @@
 //! Many clients of two tenants query at once. Every query succeeds or hits a limit, and the large tenant does not slow
 //! down the small one.
 //!
-//! With `LARCH_SOAK_SECONDS`, the test uses fifty clients and more rows, runs that long and measures latencies. `cargo
-//! xtask soak` does this.
+//! In `cargo xtask soak`, the test uses fifty clients and more rows, runs for minutes and measures latencies.
 
 #![allow(clippy::print_stdout, reason = "the soak shows the measurements")]
 
@@ -11,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use larch_testkit::http::{Client, with_query};
 use larch_testkit::process::{ServerProcess, with_config};
+use larch_testkit::soak;
 use larch_tests::{binary, now, push_json};
 use larch_types::{Span, Timestamp};
 use serde_json::{Value, json};
@@ -58,23 +58,18 @@ const MOST_SLOWER: u32 = 3;
 /// Latencies below this are noise.
 const NOISE: Duration = Duration::from_millis(5);
 
-#[expect(clippy::disallowed_methods, reason = "a test is told by its environment how long to go on")]
-fn load() -> Load {
-    let seconds = std::env::var("LARCH_SOAK_SECONDS").ok().and_then(|text| text.parse().ok());
-    match seconds {
-        Some(seconds) => Load {
-            large_clients: 45,
-            small_clients: 5,
-            large_rows: 200_000,
-            lasts: Lasts::Time(Duration::from_secs(seconds)),
-        },
-        None => Load { large_clients: 6, small_clients: 2, large_rows: 2_000, lasts: Lasts::Queries(8) },
-    }
-}
+const QUICK_LOAD: Load =
+    Load { large_clients: 6, small_clients: 2, large_rows: 2_000, lasts: Lasts::Queries(8) };
+const SOAK_LOAD: Load = Load {
+    large_clients: 45,
+    small_clients: 5,
+    large_rows: 200_000,
+    lasts: Lasts::Time(Duration::from_mins(1)),
+};
 
 #[test]
 fn many_clients_of_two_tenants() {
-    let load = load();
+    let load = soak::size(QUICK_LOAD, SOAK_LOAD);
     let folder = tempfile::tempdir().expect("a folder");
     let larch = ServerProcess::start(with_config(binary("larch"), folder.path(), SETTINGS));
     larch.get_until("/ready", |answer| answer.status == 200);

@@ -1,30 +1,13 @@
-//! Runs some tests for longer than `cargo test` does.
+//! Runs the tests at the long sizes of `larch_testkit::soak`, and those that need root.
 
 use std::path::Path;
 use std::process::Command;
 
 use crate::failure::Failure;
+use crate::peers::find;
 
-/// Substrings of lines to search in the filters of segments.
-const NEEDLES: &str = "1000000";
-
-/// Random histories of pushes, flushes, uploads and crashes to compare with a model.
-const HISTORIES: &str = "10000";
-
-/// Duration of the client load, once for one tenant and once for two.
-const SECONDS: &str = "60";
-
-/// Minimum duration of the object storage outage.
-const OUTAGE_SECONDS: &str = "10";
-
-/// Lines to copy from one server to another, while both and `larchctl` are killed.
-const IMPORT_LINES: &str = "1000000";
-
-/// Random statements to compare with and without pushdown.
-const SQL_STATEMENTS: &str = "20000";
-
-/// Duration of the faults in network namespaces, unless the variable is set already.
-const NETWORK_SECONDS: (&str, &str) = ("LARCH_SOAK_NETWORK_SECONDS", "600");
+/// Cases of each `proptest!`, whatever number it names.
+const PROPERTY_CASES: &str = "2048";
 
 /// Returns whether all tests passed.
 pub(crate) fn run(root: &Path, arguments: &[String]) -> Result<bool, Failure> {
@@ -39,38 +22,21 @@ pub(crate) fn run(root: &Path, arguments: &[String]) -> Result<bool, Failure> {
 }
 
 fn all(root: &Path) -> Result<bool, Failure> {
-    let mut cargo = Command::new("cargo");
-    cargo
-        .current_dir(root)
-        .args(["test", "--release", "-p", "larch-segment", "substrings_of_lines_are_never_missed"])
-        .env("LARCH_SOAK_NEEDLES", NEEDLES);
-    Ok(passes(cargo)?
-        && histories(root)?
-        && export(root)?
-        && clients(root)?
-        && outage(root)?
-        && import(root)?
-        && sql(root)?
-        && attacks(root)?
-        && cluster(root)?
-        && network(root, false)?)
+    Ok(packages(root)? && binaries(root)? && links(root)? && zone(root)? && network(root, false)?)
 }
 
-fn histories(root: &Path) -> Result<bool, Failure> {
+/// All tests but the end-to-end ones.
+fn packages(root: &Path) -> Result<bool, Failure> {
     let mut test = Command::new("cargo");
-    test.current_dir(root)
-        .args([
-            "test",
-            "--release",
-            "--package",
-            "larch",
-            "--test",
-            "suite",
-            "--",
-            "history::",
-            "replication::",
-        ])
-        .env("LARCH_SOAK_HISTORIES", HISTORIES);
+    test.current_dir(root).args(["test", "--release", "--workspace", "--exclude", "larch-tests"]);
+    test.env("LARCH_SOAK", "1").env("PROPTEST_CASES", PROPERTY_CASES);
+    passes(test)
+}
+
+/// Runs one end-to-end test at a time, because some measure latencies.
+fn binaries(root: &Path) -> Result<bool, Failure> {
+    let mut test = end_to_end(root, "--release", "");
+    test.args(["--features", "sql", "--", "--nocapture", "--test-threads=1"]).env("LARCH_SOAK", "1");
     passes(test)
 }
 
@@ -81,61 +47,27 @@ fn end_to_end(root: &Path, profile: &str, filter: &str) -> Command {
     test
 }
 
-/// Kills an export of a million lines.
-fn export(root: &Path) -> Result<bool, Failure> {
-    let mut test = end_to_end(root, "--release", "larchctl::export::");
-    test.env("LARCH_SOAK_EXPORT_LINES", "1000000");
-    passes(test)
+/// Lets the agent meet the links of another user.
+fn links(root: &Path) -> Result<bool, Failure> {
+    let mut test = Command::new("cargo");
+    test.current_dir(root).args(["test", "--release", "--package", "larch-agent", "--test", "suite"]);
+    test.args(["links::", "--", "--ignored"]);
+    passes_as_root("links of another user", &[], test)
 }
 
-/// Runs fifty clients of two tenants.
-fn clients(root: &Path) -> Result<bool, Failure> {
-    let mut test = end_to_end(root, "--release", "clients::");
-    test.args(["--", "--nocapture"]).env("LARCH_SOAK_SECONDS", SECONDS);
-    passes(test)
-}
-
-fn outage(root: &Path) -> Result<bool, Failure> {
-    let mut test = end_to_end(root, "--release", "outage::");
-    test.env("LARCH_SOAK_OUTAGE_SECONDS", OUTAGE_SECONDS);
-    passes(test)
-}
-
-fn import(root: &Path) -> Result<bool, Failure> {
-    let mut test = end_to_end(root, "--release", "larchctl::import::history");
-    test.env("LARCH_SOAK_IMPORT_LINES", IMPORT_LINES);
-    passes(test)
-}
-
-fn sql(root: &Path) -> Result<bool, Failure> {
-    let mut test = end_to_end(root, "--release", "sql::random::");
-    test.args(["--features", "sql"]).env("LARCH_SOAK_SQL_STATEMENTS", SQL_STATEMENTS);
-    passes(test)
-}
-
-/// Runs one attack at a time, so that each is measured alone.
-fn attacks(root: &Path) -> Result<bool, Failure> {
-    let mut test = end_to_end(root, "--release", "attacks::");
-    test.args(["--", "--nocapture", "--test-threads=1"]).env("LARCH_SOAK_ATTACKS", "1");
-    passes(test)
-}
-
-/// Crashes, freezes and wipes the ingesters of replicated clusters.
-fn cluster(root: &Path) -> Result<bool, Failure> {
-    let mut test = end_to_end(root, "--release", "cluster::replication::");
-    test.env("LARCH_SOAK_CLUSTER", "1");
-    passes(test)
+/// Cuts off one zone with a firewall.
+fn zone(root: &Path) -> Result<bool, Failure> {
+    let mut test = end_to_end(root, "--release", "a_zone_is_cut_off");
+    test.args(["--features", "sql", "--", "--ignored"]).env("LARCH_SOAK", "1");
+    passes_as_root("a zone that is cut off", &["unshare", "ip", "nft"], test)
 }
 
 /// Runs overlapping faults on a cluster in network namespaces. Debug binaries get a light load.
 fn network(root: &Path, is_debug: bool) -> Result<bool, Failure> {
     let profile = if is_debug { "--profile=dev" } else { "--release" };
     let mut test = end_to_end(root, profile, "cluster::network::survives");
-    let (variable, seconds) = NETWORK_SECONDS;
-    #[expect(clippy::disallowed_methods, reason = "the environment chooses the duration of a test")]
-    let chosen = std::env::var_os(variable);
-    test.args(["--", "--nocapture"]).env(variable, chosen.unwrap_or_else(|| seconds.into()));
-    passes(test)
+    test.args(["--", "--ignored", "--nocapture"]);
+    passes_as_root("overlapping faults", &["setpriv", "unshare", "ip", "nft", "minio"], test)
 }
 
 /// Upgrades a cluster under load from an older `larch`, one process at a time.
@@ -143,6 +75,20 @@ fn upgrade(root: &Path, profile: &str, old: &str) -> Result<bool, Failure> {
     let old = std::fs::canonicalize(old).map_err(|error| Failure::because(format!("find {old}"), error))?;
     let mut test = end_to_end(root, profile, "cluster::upgrade::");
     test.env("LARCH_SOAK_OLD_BINARY", old);
+    passes(test)
+}
+
+/// Skips the test with the reason, unless the user is root and the programs are installed.
+fn passes_as_root(name: &str, programs: &[&str], test: Command) -> Result<bool, Failure> {
+    let user = Command::new("id").arg("-u").output().map_err(|error| Failure::because("run id", error))?;
+    if user.stdout.trim_ascii() != b"0" {
+        println!("skipped: the test of {name} needs root");
+        return Ok(true);
+    }
+    if let Some(program) = programs.iter().find(|program| find(program).is_none()) {
+        println!("skipped: the test of {name} needs {program}, which is not installed");
+        return Ok(true);
+    }
     passes(test)
 }
 

@@ -1,13 +1,19 @@
 //! Deterministic mutation testing for parsers of untrusted input.
 
-/// Calls `fuzz` with each input of the corpus, and with 20,000 mutations of them. Every run uses the same
-/// mutations.
+use crate::soak;
+
+/// Number of mutations in a test of a parser.
+pub fn mutation_count() -> usize {
+    soak::size(2_000, 100_000)
+}
+
+/// Calls `fuzz` with each input of the corpus, and with mutations of them. Every run uses the same mutations.
 pub fn mutations(corpus: &[&[u8]], fuzz: fn(&[u8])) {
     for seed in corpus {
         fuzz(seed);
     }
     let mut random = Random(0x6c61_7263_6821);
-    for _ in 0..20_000 {
+    for _ in 0..mutation_count() {
         let mut data = corpus[random.below(corpus.len())].to_vec();
         for _ in 0..=random.below(8) {
             mutate(&mut data, &mut random);

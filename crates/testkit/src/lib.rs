@@ -6,6 +6,7 @@
 //! - [`settings`]: checks for every block of the configuration
 //! - [`jwt`]: signed tokens
 //! - [`fuzz`]: mutation testing for parsers
+//! - [`soak`]: few cases in `cargo test`, and many in `cargo xtask soak`
 //!
 //! ```
 //! use std::time::Duration;
@@ -31,3 +32,4 @@ pub mod process;
 pub mod recorded;
 pub mod settings;
 pub mod sim;
+pub mod soak;

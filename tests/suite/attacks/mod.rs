@@ -2,7 +2,7 @@
 //!
 //! Each attack gets its own server. The server must stay below 1 GiB, keep answering another tenant, evaluating its
 //! alert and deleting its rows, and start again afterwards.
-//! `cargo xtask soak` sets `LARCH_SOAK_ATTACKS=1`, which runs the attacks at full size with a strict time limit.
+//! `cargo xtask soak` runs the attacks at full size with a strict time limit.
 
 #![allow(clippy::print_stdout, reason = "the soak shows the measurements")]
 
@@ -20,6 +20,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use larch_testkit::process::{ServerProcess, with_config};
+use larch_testkit::soak;
 use larch_tests::binary;
 use neighbor::Neighbor;
 
@@ -50,11 +51,6 @@ pub(crate) enum Scale {
 }
 
 impl Scale {
-    #[expect(clippy::disallowed_methods, reason = "the environment selects the size of the test")]
-    fn of_environment() -> Self {
-        if std::env::var_os("LARCH_SOAK_ATTACKS").is_some() { Self::Full } else { Self::Small }
-    }
-
     pub(crate) fn pick(self, small: usize, full: usize) -> usize {
         if self == Self::Full { full } else { small }
     }
@@ -81,7 +77,7 @@ fn withstand_with(
     descriptors: Option<u64>,
     attack: impl FnOnce(&mut ServerProcess, Scale),
 ) {
-    let scale = Scale::of_environment();
+    let scale = soak::size(Scale::Small, Scale::Full);
     let settings = format!("{SETTINGS}{settings}");
     let folder = tempfile::tempdir().expect("a folder");
     let start = || {

@@ -4,6 +4,7 @@ use std::os::unix::process::CommandExt;
 use std::process::Command;
 use std::time::Duration;
 
+use larch_testkit::soak;
 use larch_tests::{Cluster, REPLICATED, StoreMode};
 use rustix::process::Signal;
 
@@ -11,20 +12,12 @@ use super::load::{Load, TENANT};
 use super::membership::{GATEWAY, INGESTERS};
 use super::{SPREAD, larchctl};
 
-/// Set by `cargo xtask soak`: more rounds, and a minute to detect a failure.
-const SOAK: &str = "LARCH_SOAK_CLUSTER";
-
 /// Set for a test that runs in a network namespace of its own.
 const IN_NAMESPACE: &str = "LARCH_TEST_NAMESPACE";
 
-#[expect(clippy::disallowed_methods, reason = "the environment chooses the mode of a test")]
-fn is_set(variable: &str) -> bool {
-    std::env::var_os(variable).is_some()
-}
-
 fn start(takeover_after: &str) -> (Cluster, Load) {
     let takeover = format!("-ingester.takeover-after={takeover_after}");
-    let timeout = format!("-common.ring.heartbeat-timeout={}", if is_set(SOAK) { "55s" } else { "5s" });
+    let timeout = format!("-common.ring.heartbeat-timeout={}", soak::size("5s", "55s"));
     let flags = [&REPLICATED[..], &[&takeover, &timeout, "-common.ring.heartbeat-period=1s"]].concat();
     let cluster = Cluster::start_with(&[GATEWAY, INGESTERS[0], INGESTERS[1], INGESTERS[2]], SPREAD, &flags);
     let load = Load::new(vec![cluster.node("gateway").address()]).without_retries();
@@ -36,7 +29,7 @@ fn ingesters_crash_again_and_again() {
     let (mut cluster, load) = start("10m");
     load.during(|| {
         for name in ["a", "b"] {
-            for round in 0..if is_set(SOAK) { 20 } else { 3 } {
+            for round in 0..soak::size(2, 20) {
                 load.wait_for_queries(10);
                 if round % 2 == 1 {
                     cluster.node(name).get("/flush");
@@ -82,12 +75,12 @@ fn one_disk_after_the_other_is_wiped() {
 
 #[test]
 fn a_frozen_ingester_is_taken_over_and_joins_again() {
-    let (cluster, load) = start(if is_set(SOAK) { "1m" } else { "8s" });
+    let (cluster, load) = start(soak::size("8s", "1m"));
     load.during(|| {
         load.wait_for_queries(20);
         let old = cluster.ingester_id("a");
         cluster.node("a").signal(Signal::STOP);
-        if is_set(SOAK) {
+        if soak::is_on() {
             std::thread::park_timeout(Duration::from_mins(1));
         }
         cluster.node("gateway").get_until("/ring", |answer| !answer.body.contains(&old));
@@ -155,6 +148,7 @@ fn a_zone_without_contact_to_others_is_not_ready() {
 }
 
 #[test]
+#[ignore = "needs root, `ip` and `nft`; `cargo xtask soak` runs it"]
 fn a_zone_is_cut_off() {
     /// The firewall recognizes the packets of zone c by the group of its process.
     const GROUP: u32 = 4242;
@@ -162,18 +156,16 @@ fn a_zone_is_cut_off() {
         Command::new("sh").args(["-c", script]).output().is_ok_and(|output| output.status.success())
     };
     let prepare = "ip link set lo up && nft 'add table inet t; add chain inet t out { type filter hook output priority 0; }'";
-    if !is_set(IN_NAMESPACE) {
-        if !run(&format!(
-            r#"unshare --net sh -c "{prepare} && nft add rule inet t out meta skgid {GROUP} drop""#
-        )) {
-            return println!("skipped: it needs root, network namespaces, iproute2 and nftables");
-        }
+    #[expect(clippy::disallowed_methods, reason = "the test starts itself again")]
+    let is_in_namespace = std::env::var_os(IN_NAMESPACE).is_some();
+    if !is_in_namespace {
         let mut test = Command::new("unshare");
         test.arg("--net").arg(std::env::current_exe().expect("the test")).env(IN_NAMESPACE, "1");
-        let output = test.arg("a_zone_is_cut_off").output().expect("the test starts");
-        return assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));
+        let output = test.args(["--ignored", "a_zone_is_cut_off"]).output().expect("`unshare` is installed");
+        let log = String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);
+        return assert!(output.status.success() && log.contains(" 1 passed;"), "{log}");
     }
-    assert!(run(prepare));
+    assert!(run(prepare), "the test needs `ip`, `nft`, and a kernel with nftables");
     let (mut cluster, load) = start("10m");
     cluster.kill("c");
     cluster.launch_with("c", |command| command.gid(GROUP));

@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use larch_testkit::http::DEADLINE;
+use larch_testkit::soak;
 
 use super::import::gateway::rewriting;
 use super::proxy::Proxy;
@@ -14,12 +15,6 @@ use super::terminal::run_on_terminal;
 use super::*;
 
 const ALL: &str = r#"{app="shop"}"#;
-
-/// `cargo xtask soak` has a million.
-#[expect(clippy::disallowed_methods, reason = "this variable is no setting of a server")]
-fn line_count() -> i64 {
-    std::env::var("LARCH_SOAK_EXPORT_LINES").map_or(40_000, |count| count.parse().expect("a number"))
-}
 
 /// Three lines share each timestamp.
 fn row(number: i64) -> (i64, String) {
@@ -92,7 +87,7 @@ fn kill_after(mut command: Command, file: &Path, rows: u64) -> u64 {
 
 #[test]
 fn an_export_survives_kills() {
-    let larch = fill(line_count());
+    let larch = fill(soak::size(40_000, 1_000_000));
     for (address, name) in
         [(larch.address(), "larch.jsonl"), (Proxy::like_loki(larch.address()).address, "loki.jsonl.zst")]
     {
@@ -106,7 +101,7 @@ fn an_export_survives_kills() {
         assert!(other.code == Some(2) && other.stderr.contains("has other arguments"), "{other:?}");
         let last = run(export(address, &file, &[]));
         assert!(last.code == Some(0) && last.stderr.starts_with("Continuing after"), "{last:?}");
-        check_content(&file, line_count());
+        check_content(&file, soak::size(40_000, 1_000_000));
         assert!(!file.with_added_extension("unfinished").is_dir());
     }
 }

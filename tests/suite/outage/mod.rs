@@ -2,7 +2,7 @@
 //! used up and then fail with the reason. Queries succeed or fail with a reason. The process is killed during the
 //! outage. Afterwards, every acknowledged row is in the store exactly once.
 //!
-//! The outage ends when all of this was observed. `LARCH_SOAK_OUTAGE_SECONDS=10` sets a minimum duration.
+//! The outage ends when all of this was observed. In a soak, it lasts at least ten seconds.
 
 mod moves;
 
@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use larch_testkit::http::{DEADLINE, HttpResponse, with_query};
 use larch_testkit::process::{ServerProcess, with_config};
+use larch_testkit::soak;
 use larch_tests::{StoreMode, StoreServer, binary, now, push_json};
 use larch_types::{Span, Timestamp};
 use rand::rngs::StdRng;
@@ -187,11 +188,6 @@ fn name(line: &str) -> String {
     line.split(' ').next().unwrap_or_default().to_owned()
 }
 
-#[expect(clippy::disallowed_methods, reason = "the soak says how long")]
-fn seconds() -> i64 {
-    std::env::var("LARCH_SOAK_OUTAGE_SECONDS").ok().and_then(|text| text.parse().ok()).unwrap_or(0)
-}
-
 #[test]
 fn nothing_is_lost_while_the_store_is_away() {
     let folder = tempfile::tempdir().expect("a folder");
@@ -229,7 +225,7 @@ fn nothing_is_lost_while_the_store_is_away() {
     let answer = workload.push_until_refused(&full);
     assert_eq!(answer.header("retry-after"), Some("1"), "{answer:?}");
     workload.query();
-    while now().since(begun) < Span::from_secs(seconds()) {
+    while now().since(begun) < Span::from_secs(soak::size(0, 10)) {
         workload.push();
         workload.query();
         std::thread::park_timeout(REST);

@@ -1,5 +1,6 @@
 //! The filter never rules out a chunk that contains the needle, and rules out most of the others.
 
+use larch_testkit::soak;
 use larch_types::Labels;
 use memchr::memmem;
 
@@ -107,18 +108,11 @@ impl Corpus {
     }
 }
 
-/// Number of random needles, which a soak test can raise.
-#[expect(clippy::disallowed_methods, reason = "a soak test sets its length through the environment")]
-fn needles() -> u64 {
-    let asked = std::env::var("LARCH_SOAK_NEEDLES").ok();
-    asked.map_or(10_000, |count| count.parse().unwrap())
-}
-
 #[test]
 fn substrings_of_lines_are_never_missed() {
     let corpus = corpus(|rng, _| line(rng));
     let mut rng = Rng::new(7);
-    for _ in 0..needles() {
+    for _ in 0..soak::size(2_000, 1_000_000) {
         let number = rng.below(corpus.chunks.len());
         let lines = &corpus.chunks[number];
         let line = &lines[rng.below(lines.len())];

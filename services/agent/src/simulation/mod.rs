@@ -18,6 +18,7 @@ use larch_config::Environment;
 use larch_runtime::{Pause, Scope};
 use larch_telemetry::{Format, Registry};
 use larch_testkit::sim::{self, SimDir, World};
+use larch_testkit::soak;
 
 use self::disk::SimDisk;
 use self::server::SimServer;
@@ -25,9 +26,6 @@ use crate::agent::{Agent, Outside, Shared};
 use crate::collect::Control;
 use crate::intake::{Board, Discovered, Discovery};
 use crate::settings::{self, Settings};
-
-/// Runs of each scenario with kills. `LARCH_AGENT_SEEDS` raises it.
-const SEEDS: u64 = 4;
 
 const LOG: &str = "/log/app.log";
 
@@ -62,24 +60,29 @@ struct Scene {
 
 /// Runs a scenario for all seeds. Afterwards, the first server must have each expected line once.
 fn check(configuration: &str, scenario: impl AsyncFn(&mut Scene)) {
-    let environment = Environment::of_process();
-    let seeds = environment.get("LARCH_AGENT_SEEDS").map_or(SEEDS, |seeds| seeds.parse().unwrap());
-    check_seeds(seeds, configuration, scenario);
+    for seed in soak::seeds(3, 100) {
+        check_seed(seed, configuration, &scenario);
+    }
+}
+
+/// Like [`check`], for a scenario that is too large for more seeds than `0..=last`.
+fn check_seeds(last: u64, configuration: &str, scenario: impl AsyncFn(&mut Scene)) {
+    for seed in 0..=last {
+        println!("seed {seed}");
+        check_seed(seed, configuration, &scenario);
+    }
 }
 
 /// Seed 0 has no random kills.
-fn check_seeds(seeds: u64, configuration: &str, scenario: impl AsyncFn(&mut Scene)) {
+fn check_seed(seed: u64, configuration: &str, scenario: &impl AsyncFn(&mut Scene)) {
     let settings = settings::load("agent.yaml", configuration, None, &Environment::from_pairs([])).unwrap();
-    for seed in 0..=seeds {
-        println!("seed {seed}");
-        sim::run(seed, async |world| {
-            let mut scene = Scene::new(world, settings.clone(), seed > 0);
-            scene.start().await;
-            scenario(&mut scene).await;
-            scene.settle().await;
-            scene.assert_lines(0);
-        });
-    }
+    sim::run(seed, async |world| {
+        let mut scene = Scene::new(world, settings, seed > 0);
+        scene.start().await;
+        scenario(&mut scene).await;
+        scene.settle().await;
+        scene.assert_lines(0);
+    });
 }
 
 impl Scene {

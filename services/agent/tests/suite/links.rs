@@ -20,10 +20,9 @@ fn link(folder: &Path, name: &str, owner: u32, target: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root; `cargo xtask soak` runs it"]
 async fn links_lead_only_to_files_that_their_owner_may_read() {
-    if !rustix::process::geteuid().is_root() {
-        return eprintln!("skipped: only root can create the files of another user");
-    }
+    assert!(rustix::process::geteuid().is_root(), "only root can create the files of another user");
     let temporary = tempfile::tempdir().unwrap();
     let folder = temporary.path();
     for name in ["direct", "chained", "hard", "below/a.log", "pod", "public.1"] {

@@ -24,6 +24,7 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
+use larch_testkit::soak;
 use larch_tests::now;
 use larch_types::Span;
 
@@ -32,11 +33,8 @@ use faults::{FaultKind, Faults};
 use machines::Machines;
 use report::Report;
 
-/// Duration of the faults. Without it, the test does nothing.
+/// Duration of the faults. The default is ten minutes.
 const SECONDS: &str = "LARCH_SOAK_NETWORK_SECONDS";
-
-/// Repeats the faults of an earlier run. Their timing still differs a little.
-const SEED: &str = "LARCH_SOAK_NETWORK_SEED";
 
 /// Names of the faults to use, with commas. The default is all.
 const FAULTS: &str = "LARCH_SOAK_NETWORK_FAULTS";
@@ -45,48 +43,36 @@ const FAULTS: &str = "LARCH_SOAK_NETWORK_FAULTS";
 const FOLDER: &str = "LARCH_SOAK_NETWORK_FOLDER";
 
 #[test]
+#[ignore = "needs root, `ip`, `nft` and `minio`; `cargo xtask soak network` runs it"]
 fn survives_overlapping_faults() {
-    let Some(seconds) = variable(SECONDS) else {
-        return println!("skipped: `cargo xtask soak network` runs it");
-    };
     if let Some(folder) = variable(FOLDER) {
-        return run(Path::new(&folder), Span::from_secs(seconds.parse().expect(SECONDS)));
+        let seconds = variable(SECONDS).map_or(600, |seconds| seconds.parse().expect(SECONDS));
+        return run(Path::new(&folder), Span::from_secs(seconds));
     }
-    if let Err(reason) = check_host() {
-        return println!("skipped: {reason}");
-    }
+    execute(isolated().args(["sh", "-ec", machines::PREPARE]))
+        .expect("namespaces and a bridge with a firewall");
     let folder = tempfile::Builder::new().prefix("larch-soak-").tempdir().expect("a folder");
     let mut test = isolated();
     test.arg(std::env::current_exe().expect("the test")).env(FOLDER, folder.path());
-    let status =
-        test.args(["--exact", "cluster::network::survives_overlapping_faults", "--nocapture"]).status();
+    let status = test
+        .args(["--ignored", "--exact", "cluster::network::survives_overlapping_faults", "--nocapture"])
+        .status();
     assert!(status.expect("the test starts").success(), "logs and disks are in {}", folder.keep().display());
 }
 
 fn run(folder: &Path, duration: Span) {
-    let seed = variable(SEED).map_or(now().millis() as u64, |seed| seed.parse().expect(SEED));
+    // A seed repeats the faults. Their timing still differs a little.
+    let seed = soak::replayed_seed().unwrap_or_else(|| now().millis() as u64);
     let kinds = variable(FAULTS)
         .map_or(FaultKind::ALL.to_vec(), |names| names.split(',').map(FaultKind::from_name).collect());
-    println!("{SEED}={seed}");
+    println!("LARCH_SEEDS={seed}");
     let report = Report::default();
     let machines = Machines::start(folder, &report);
     let faults = Faults { machines: &machines, report: &report };
     assert!(faults.wait_for_ring(), "the cluster does not start");
     Clients::new(&machines, &report).during(seed, || faults.run(seed, &kinds, duration));
     machines.check_processes();
-    assert!(report.print(), "repeat the faults with {SEED}={seed}");
-}
-
-fn check_host() -> Result<(), String> {
-    if !rustix::process::geteuid().is_root() {
-        return Err("network namespaces need root".to_owned());
-    }
-    for program in ["setpriv", "unshare", "ip", "nft", "minio"] {
-        execute(Command::new("sh").args(["-c", &format!("command -v {program}")]))
-            .map_err(|_| format!("{program} is not in PATH"))?;
-    }
-    execute(isolated().args(["sh", "-ec", machines::PREPARE]))
-        .map_err(|error| format!("the kernel refuses namespaces or a bridge with a firewall: {error}"))
+    assert!(report.print(), "repeat the faults with LARCH_SEEDS={seed}");
 }
 
 /// Runs its arguments in new namespaces, which end when the calling thread does.

@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use expect_test::expect_file;
 use gateway::{FAULT_PERIOD, Gateway, Manner, response, serve};
 use larch_testkit::http::{Client, with_query};
+use larch_testkit::soak;
 use larch_tests::{Cluster, Node, REPLICATED, node, now, push_request, read_cases, snappy_literals, text};
 use regex::Regex;
 
@@ -135,9 +136,7 @@ fn history(count: i64) -> Vec<Line> {
 
 #[test]
 fn history_arrives_once_despite_faults_and_kills() {
-    #[expect(clippy::disallowed_methods, reason = "the environment chooses the size of the test")]
-    let count: i64 =
-        std::env::var("LARCH_SOAK_IMPORT_LINES").map_or(3000, |text| text.parse().expect("a number"));
+    let count: i64 = soak::size(3000, 1_000_000);
     let mut lines = history(count);
     let source = Larch::with_settings(SOURCE, "");
     let target = Larch::with_settings(READABLE_TARGET, "");

@@ -1,12 +1,11 @@
 //! Random statements over awkward rows give the same answer with and without pushdown.
-//!
-//! `LARCH_SOAK_SQL_SEED` chooses other rows and statements, and `LARCH_SOAK_SQL_STATEMENTS` their number.
 
 mod data;
 mod statements;
 
 use std::collections::BTreeMap;
 
+use larch_testkit::soak;
 use larch_tests::now;
 use larch_types::{Span, Timestamp};
 use rand::rngs::StdRng;
@@ -20,16 +19,6 @@ use statements::{Statement, Writer};
 
 /// Each set of rows has other formats and labels.
 const STATEMENTS_PER_SEED: u64 = 200;
-
-#[expect(clippy::disallowed_methods, reason = "the environment selects the size of the test")]
-fn variable(name: &str, default: u64) -> u64 {
-    std::env::var(name).map_or(default, |text| text.parse().expect(name))
-}
-
-fn seeds() -> std::ops::Range<u64> {
-    let first = variable("LARCH_SOAK_SQL_SEED", 1);
-    first..first + variable("LARCH_SOAK_SQL_STATEMENTS", STATEMENTS_PER_SEED).div_ceil(STATEMENTS_PER_SEED)
-}
 
 fn pick<T: Copy>(random: &mut StdRng, choices: &[T]) -> T {
     choices[random.random_range(0..choices.len())]
@@ -48,7 +37,7 @@ fn push(server: &Server, tenant: &str, lines: &[Line]) {
 fn pushdown_changes_no_answer() {
     let server = Server::start("");
     let mut problems = Vec::new();
-    for seed in seeds() {
+    for seed in soak::seeds(1, 100) {
         let mut writer = Writer { random: StdRng::seed_from_u64(seed), start: start() };
         let tenant = format!("seed-{seed}");
         let lines = data::lines(&mut writer.random, writer.start);
@@ -110,7 +99,7 @@ fn each_name_has_its_value_in_fresh_and_stored_rows() {
         "SELECT timestamp, service_name, line, meta('detected_level'), {} FROM logs",
         columns.join(", ")
     );
-    for seed in seeds() {
+    for seed in soak::seeds(1, 100) {
         let tenant = format!("seed-{seed}");
         let lines = data::lines(&mut StdRng::seed_from_u64(seed), start());
         push(&server, &tenant, &lines);

@@ -13,6 +13,7 @@ mod model;
 mod querying;
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -25,6 +26,7 @@ use larch_rpc::{CallContext, CallError, Deadline, Ingester, TenantContext};
 use larch_runtime::Scope;
 use larch_store::NewDelete;
 use larch_testkit::sim::{SimDir, Trace, World, run, run_into};
+use larch_testkit::soak::{self, Seeds};
 use larch_types::{ByteSize, ErrorKind, PushStamp, RequestId, Span, TenantId, Timestamp, TraceContext};
 use larch_wal::Dir;
 
@@ -34,12 +36,6 @@ use querying::{TestReaders, host};
 
 /// Number of steps per history. This is enough to flush, upload and forget rows between crashes.
 const STEPS: u64 = 25;
-
-/// One in this many histories is long. A long one takes as much time as seven others.
-const LONG_EVERY: u64 = 64;
-
-/// Number of histories in a test run. `cargo xtask soak` runs more.
-const HISTORIES: u64 = 100;
 
 const HOUR: Duration = Duration::from_secs(3600);
 
@@ -560,24 +556,20 @@ async fn history(world: World, is_long: bool) -> (u64, u64) {
     (history.queries, history.failed_queries)
 }
 
-#[expect(clippy::disallowed_methods, reason = "the environment chooses the seeds")]
-fn number_of(variable: &str) -> Option<u64> {
-    std::env::var(variable).ok().and_then(|text| text.parse().ok())
-}
-
 #[test]
 fn every_answer_equals_the_model() {
-    check_all("every_answer", number_of("LARCH_SOAK_HISTORIES").unwrap_or(HISTORIES), false);
+    check_all(soak::seeds(20, 10_000), false);
 }
 
+/// A long history takes as much time as seven others.
 #[test]
 fn what_is_swept_and_folded_is_missed_by_nobody() {
-    check_all("what_is_swept", number_of("LARCH_SOAK_HISTORIES").unwrap_or(HISTORIES) / LONG_EVERY + 8, true);
+    check_all(soak::seeds(2, 200), true);
 }
 
 #[expect(clippy::print_stdout, reason = "a replay prints its events")]
-fn check_all(test: &'static str, seeds: u64, is_long: bool) {
-    if let Some(seed) = number_of("LARCH_HISTORY_SEED") {
+fn check_all(seeds: Seeds, is_long: bool) {
+    if let Some(seed) = soak::replayed_seed() {
         let trace = Trace::default();
         let replay = || run_into(&trace, seed, |world| history(world, is_long));
         let outcome = std::panic::catch_unwind(std::panic::AssertUnwindSafe(replay));
@@ -587,40 +579,26 @@ fn check_all(test: &'static str, seeds: u64, is_long: bool) {
         assert!(outcome.is_ok(), "the history of seed {seed} fails");
         return;
     }
-    let threads = std::thread::available_parallelism().map_or(1, |count| count.get() as u64);
-    let mut queries = 0;
-    let mut failed = 0;
-    std::thread::scope(|scope| {
-        let outcome = move |seed| outcome(test, seed, is_long);
-        let some = |first: u64| move || (first..seeds).step_by(threads as usize).map(outcome).collect();
-        let running: Vec<_> = (0..threads).map(|first| scope.spawn(some(first))).collect();
-        for thread in running {
-            let outcomes: Vec<(u64, u64)> = thread.join().expect("no history fails");
-            queries += outcomes.iter().map(|(asked, _)| asked).sum::<u64>();
-            failed += outcomes.iter().map(|(_, refused)| refused).sum::<u64>();
-        }
+    let queries = AtomicU64::new(0);
+    let failed = AtomicU64::new(0);
+    seeds.check_in_parallel(|seed| {
+        let (asked, refused) = run(seed, |world| history(world, is_long)).0;
+        queries.fetch_add(asked, Ordering::Relaxed);
+        failed.fetch_add(refused, Ordering::Relaxed);
     });
+    let queries = queries.into_inner();
+    let failed = failed.into_inner();
     assert!(
         failed * 2 < queries,
         "{failed} of {queries} queries failed: the faults leave nothing to compare"
     );
 }
 
-fn outcome(test: &str, seed: u64, is_long: bool) -> (u64, u64) {
-    let outcome = std::panic::catch_unwind(|| run(seed, |world| history(world, is_long)).0);
-    outcome.unwrap_or_else(|_| {
-        panic!(
-            "the history of seed {seed} fails; again, with all that is said: \
-             LARCH_HISTORY_SEED={seed} cargo test -p larch --test suite -- --nocapture {test}"
-        )
-    })
-}
-
 /// Two runs with the same seed must behave identically.
 #[test]
 fn a_history_is_replayed_by_its_seed() {
-    for seed in 0..5 {
-        let again = || run(seed, |world| history(world, seed == 4));
+    for seed in soak::seeds(2, 20) {
+        let again = || run(seed, |world| history(world, seed % 5 == 1));
         let first = again();
         let second = again();
         assert_eq!(first.0, second.0, "seed {seed}");
@@ -666,9 +644,8 @@ async fn crashes(world: World) {
 
 #[test]
 fn a_hundred_crashes_in_a_row_store_each_row_once() {
-    for seed in 0..number_of("LARCH_SOAK_HISTORIES").map_or(4, |count| count / 500) {
-        let outcome = std::panic::catch_unwind(|| run(seed, crashes));
-        assert!(outcome.is_ok(), "seed {seed}");
+    for seed in soak::seeds(1, 20) {
+        run(seed, crashes);
     }
 }
 

@@ -1,11 +1,11 @@
 //! Disk space, memory and requests with many tenants and streams, while the object store is away.
 
 use larch_testkit::sim::{World, run};
+use larch_testkit::soak;
 use larch_wal::Dir;
 
 use super::client::push_tiny_streams;
 use super::cluster::Cluster;
-use super::histories::number_of;
 use super::machine::Options;
 use super::schedules::ADOPTED;
 
@@ -29,7 +29,7 @@ const RECOVERY_MINUTES: u64 = 10;
 /// `cargo xtask soak` has 10,000 tenants and a million streams.
 #[test]
 fn many_tenants_stay_in_budget_through_an_outage_with_restarts() {
-    let tenants = number_of("LARCH_SOAK_HISTORIES").unwrap_or(FEW_TENANTS).min(10_000);
+    let tenants = soak::size(FEW_TENANTS, 10_000);
     run(0, async |world: World| {
         let options = Options { shard_size: 1, seal_bytes: 256 << 10, ..Options::default() };
         let mut cluster = Cluster::start(world, &["a", "b", "c"], options).await;

@@ -12,6 +12,7 @@ use larch_ring::{Roster, RosterState};
 use larch_rpc::{CallContext, Transport};
 use larch_runtime::Scope;
 use larch_testkit::sim::{Trace, World, run, run_into};
+use larch_testkit::soak;
 use larch_types::{Address, Monotonic, NodeId, Span};
 use tracing::info;
 
@@ -26,9 +27,6 @@ use super::tails::Tail;
 const ZONES: [&str; 5] = ["a", "b", "c", "a", "b"];
 
 const STEPS: u64 = 30;
-
-/// Number of histories in a test run. `cargo xtask soak` runs more.
-const HISTORIES: u64 = 200;
 
 /// One in this many histories has pauses of hours, and ends with a full compaction.
 const LONG_EVERY: u64 = 50;
@@ -541,37 +539,16 @@ async fn history(world: World, seed: u64, totals: Arc<Totals>) {
     history.end().await;
 }
 
-#[expect(clippy::disallowed_methods, reason = "the environment chooses the seeds")]
-pub(crate) fn number_of(variable: &str) -> Option<u64> {
-    std::env::var(variable).ok()?.parse().ok()
-}
-
 #[test]
 fn no_history_loses_a_row() {
     let totals = Arc::new(Totals::default());
-    if let Some(seed) = number_of("LARCH_HISTORY_SEED") {
+    if let Some(seed) = soak::replayed_seed() {
         let trace = PrintOnPanic(Trace::default());
         return run_into(&trace.0, seed, |world| history(world, seed, totals));
     }
-    let seeds = number_of("LARCH_SOAK_HISTORIES").unwrap_or(HISTORIES);
-    let next = AtomicU64::new(0);
-    let fails = |seed: &u64| {
-        std::panic::catch_unwind(|| run(*seed, |world| history(world, *seed, Arc::clone(&totals))))
-            .inspect_err(|_| println!("seed {seed} fails"))
-            .is_err()
-    };
-    let work = || {
-        let seeds =
-            std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed)).take_while(|seed| *seed < seeds);
-        seeds.filter(fails).take(5).collect::<Vec<_>>()
-    };
-    let failed: Vec<u64> = std::thread::scope(|scope| {
-        let threads: Vec<_> = (0..std::thread::available_parallelism().map_or(1, usize::from))
-            .map(|_| scope.spawn(work))
-            .collect();
-        threads.into_iter().flat_map(|thread| thread.join().expect("a list of seeds")).collect()
+    let seeds = soak::seeds(24, 10_000).check_in_parallel(|seed| {
+        run(seed, |world| history(world, seed, Arc::clone(&totals)));
     });
-    assert!(failed.is_empty(), "these seeds fail; set LARCH_HISTORY_SEED to see the log of one: {failed:?}");
     println!("{seeds} histories: {totals:?}");
     let [succeeded, failed] = [&totals.succeeded, &totals.failed].map(|count| count.load(Ordering::Relaxed));
     assert!(succeeded > failed && failed > 0, "too many faults or too few: {totals:?}");
@@ -583,9 +560,11 @@ fn no_history_loses_a_row() {
 
 #[test]
 fn a_seed_replays_its_history() {
-    for seed in 1..4 {
-        let [first, second] =
-            [(); 2].map(|()| run(seed, |world| history(world, seed, Arc::default())).1.lines());
+    for seed in soak::seeds(1, 20) {
+        // Seed 0 would make a long history.
+        let again = || run(seed, |world| history(world, seed + 1, Arc::default())).1.lines();
+        let first = again();
+        let second = again();
         assert_eq!(first.iter().zip(&second).find(|(first, second)| first != second), None);
         assert_eq!(first.len(), second.len());
     }
@@ -615,7 +594,7 @@ fn rows_of_one_time_keep_their_order_around_a_deleted_row() {
 /// Ingesters lose power while they flush, upload and settle.
 #[test]
 fn a_hundred_crashes_in_a_row_leave_few_segments() {
-    for seed in 0..number_of("LARCH_SOAK_HISTORIES").map_or(1, |count| count / 500) {
+    for seed in soak::seeds(1, 20) {
         run(seed, async |world: World| {
             let mut history = History::begin(world, true, Arc::default()).await;
             assert!(history.cluster.client.push(history.cluster.gateway(0), 0, 24).await);

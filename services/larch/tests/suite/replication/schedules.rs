@@ -8,6 +8,7 @@ use std::time::Duration;
 use axum::Router;
 use larch_ring::RosterState;
 use larch_testkit::sim::{Trace, World, run_into};
+use larch_testkit::soak;
 
 use super::client::{STREAMS, TOTALS, post, push_lines};
 use super::cluster::Cluster;
@@ -36,7 +37,7 @@ pub(crate) fn schedule(zones: &[&'static str], steps: impl AsyncFn(&mut Cluster)
 }
 
 pub(crate) fn schedule_with(options: Options, zones: &[&'static str], steps: impl AsyncFn(&mut Cluster)) {
-    for seed in 0..2 {
+    for seed in soak::seeds(1, 2) {
         let trace = PrintOnPanic(Trace::default());
         run_into(&trace.0, seed, async |world: World| {
             let mut cluster = Cluster::start(world, zones, options).await;

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use larch_testkit::sim::{Trace, World, run_into};
+use larch_testkit::soak;
 
 use super::cluster::Cluster;
 use super::machine::Options;
@@ -167,7 +168,9 @@ fn ingesters_that_stop_for_good_need_no_operator() {
 /// Old and new ingesters cannot reach each other. Each gateway reaches one side.
 #[test]
 fn old_ingesters_start_while_new_ones_end_them() {
-    for seed in 0..24 {
+    for seed in soak::seeds(6, 24) {
+        // The first six seeds spread over all delays.
+        let delay = Duration::from_millis(2000 + seed * 5 % 24 * 400);
         let trace = PrintOnPanic(Trace::default());
         run_into(&trace.0, seed, async |world: World| {
             let options = Options { replication_factor: [1, 3][seed as usize % 2], ..Options::default() };
@@ -181,7 +184,7 @@ fn old_ingesters_start_while_new_ones_end_them() {
             }
             cluster.disconnect_gateway(WRITER, &[3, 4, 5]);
             cluster.disconnect_gateway(READER, &[P, B, C]);
-            cluster.world.env.sleep(Duration::from_millis(2000 + seed * 400)).await;
+            cluster.world.env.sleep(delay).await;
             cluster.boot_all().await;
             for _ in 0..20 {
                 cluster.sleep(3).await;
