@@ -15,6 +15,7 @@ use larch_runtime::{
     ServerTlsSettings, StopPhase, TlsVersion,
 };
 use larch_telemetry::Registry;
+use larch_testkit::certificates::TestCertificate;
 use larch_types::{RequestId, Secret, Span};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -409,11 +410,8 @@ async fn stopping_refuses_drains_and_closes() {
 async fn tls_with_certificates_on_both_sides() {
     let folder = tempfile::tempdir().unwrap();
     let [own, other] = ["own", "other"].map(|name| {
-        let key = rcgen::KeyPair::generate().unwrap();
-        let params = rcgen::CertificateParams::new(["larch.test".to_owned()]).unwrap();
-        let certificate = params.self_signed(&key).unwrap().pem();
         let path = folder.path().join(name).to_str().unwrap().to_owned();
-        std::fs::write(&path, format!("{certificate}{}", key.serialize_pem())).unwrap();
+        std::fs::write(&path, TestCertificate::self_signed(&["larch.test"]).with_key()).unwrap();
         path
     });
     let tls = ServerTlsSettings {

@@ -4,7 +4,7 @@
 //! - [`process`] and [`http`]: run a built binary and talk to it
 //! - [`recorded`]: compare responses with those recorded from Loki
 //! - [`settings`]: checks for every block of the configuration
-//! - [`jwt`]: signed tokens
+//! - [`jwt`] and [`certificates`]: signed tokens, and certificates for TLS
 //! - [`fuzz`]: mutation testing for parsers
 //! - [`soak`]: few cases in `cargo test`, and many in `cargo xtask soak`
 //!
@@ -25,6 +25,7 @@
 
 #![expect(clippy::expect_used, reason = "tests report failures by panicking")]
 
+pub mod certificates;
 pub mod fuzz;
 pub mod http;
 pub mod jwt;

@@ -4,10 +4,10 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use larch_client::{BlockingClient, ClientCertificate, ClientOptions, Retries, TlsOptions};
+use larch_testkit::certificates::TestAuthority;
 use larch_testkit::http::build_request;
 use larch_testkit::process::{ServerProcess, with_config};
 use larch_tests::{Cluster, PUSH, binary, call_grpc_with_tls, node, now, push_request};
-use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair, SanType};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tonic::Code;
@@ -25,30 +25,16 @@ struct Authority(TempDir);
 impl Authority {
     fn new(name: &str) -> Self {
         let authority = Self(tempfile::tempdir().expect("a folder"));
-        let key = KeyPair::generate().expect("a key");
-        let mut parameters = CertificateParams::default();
-        parameters.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        parameters.distinguished_name.push(DnType::CommonName, name);
-        authority.write("ca", &parameters.self_signed(&key).expect("a certificate").pem());
-        let issuer = Issuer::new(parameters, key);
+        let issuer = TestAuthority::new(name);
+        authority.write("ca", &issuer.pem());
         for (file, names) in [
             ("node", &["node.test", "127.0.0.1"][..]),
             ("collector", &["other.test", "collector.test"]),
-            ("agent", &[]),
+            ("agent", &["spiffe://test/agent"]),
             ("stranger", &["stranger.test", "*.test"]),
         ] {
-            let names = Vec::from_iter(names.iter().map(ToString::to_string));
-            let mut parameters = CertificateParams::new(names).expect("names");
             // The common name must grant nothing.
-            parameters.distinguished_name.push(DnType::CommonName, "collector.test");
-            if file == "agent" {
-                parameters
-                    .subject_alt_names
-                    .push(SanType::URI("spiffe://test/agent".try_into().expect("a URI")));
-            }
-            let key = KeyPair::generate().expect("a key");
-            let certificate = parameters.signed_by(&key, &issuer).expect("a certificate");
-            authority.write(file, &(certificate.pem() + &key.serialize_pem()));
+            authority.write(file, &issuer.issue("collector.test", names).with_key());
         }
         authority
     }

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use larch_testkit::certificates::TestCertificate;
 use larch_testkit::process::with_config;
 use regex::Regex;
 
@@ -223,13 +224,9 @@ fn a_loopback_address_with_seeds_elsewhere_causes_a_warning() {
 #[test]
 fn verifying_refuses_the_key_of_another_certificate() {
     let folder = tempfile::tempdir().expect("a folder");
-    let [key, other] = [(); 2].map(|()| rcgen::KeyPair::generate().expect("a key"));
-    let certificate = rcgen::CertificateParams::default().self_signed(&key).expect("a certificate");
-    for (name, text) in [
-        ("tls.crt", certificate.pem()),
-        ("tls.key", key.serialize_pem()),
-        ("other.key", other.serialize_pem()),
-    ] {
+    let own = TestCertificate::self_signed(&[]);
+    let other = TestCertificate::self_signed(&[]);
+    for (name, text) in [("tls.crt", own.pem), ("tls.key", own.key), ("other.key", other.key)] {
         std::fs::write(folder.path().join(name), text).expect("a file");
     }
     for block in ["http_tls_config", "grpc_tls_config"] {

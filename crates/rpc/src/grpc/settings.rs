@@ -123,6 +123,7 @@ fn bounded(span: Span) -> Duration {
 
 #[cfg(test)]
 mod tests {
+    use larch_testkit::certificates::TestCertificate;
     use larch_types::ByteSize;
 
     use super::*;
@@ -170,13 +171,11 @@ mod tests {
     fn errors_name_the_unreadable_file() {
         let made = tempfile::tempdir().unwrap();
         let folder = made.path().display();
-        let key = rcgen::KeyPair::generate().unwrap();
-        let names = vec!["larch.test".to_owned()];
-        let certificate = rcgen::CertificateParams::new(names).unwrap().self_signed(&key).unwrap().pem();
+        let certificate = TestCertificate::self_signed(&["larch.test"]);
         for name in ["server.pem", "authority.pem"] {
-            std::fs::write(made.path().join(name), &certificate).unwrap();
+            std::fs::write(made.path().join(name), &certificate.pem).unwrap();
         }
-        std::fs::write(made.path().join("server.key"), key.serialize_pem()).unwrap();
+        std::fs::write(made.path().join("server.key"), &certificate.key).unwrap();
         for ([cert, key, ca], refusal) in [
             (["server.pem", "server.key", "authority.pem"], String::new()),
             (["1.pem", "server.key", "authority.pem"], format!("read {folder}/1.pem")),

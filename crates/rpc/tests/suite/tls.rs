@@ -6,6 +6,7 @@ use std::sync::{Arc, OnceLock};
 
 use futures_util::future::{Either, select};
 use larch_rpc::{GrpcClientSettings, GrpcSettings, GrpcTransport, Transport};
+use larch_testkit::certificates::TestAuthority;
 use larch_types::ErrorKind;
 use rustls::ServerConfig;
 use rustls::pki_types::pem::PemObject;
@@ -36,17 +37,11 @@ pub(crate) fn certificates() -> &'static Certificates {
 
 fn create_certificates(folder: PathBuf) -> Certificates {
     std::fs::create_dir_all(&folder).unwrap();
-    let authority_key = rcgen::KeyPair::generate().unwrap();
-    let mut authority = rcgen::CertificateParams::new(Vec::new()).unwrap();
-    authority.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
-    let issuer = rcgen::Issuer::from_params(&authority, &authority_key);
-    let key = rcgen::KeyPair::generate().unwrap();
-    let names = vec!["127.0.0.1".to_owned(), "larch.test".to_owned()];
-    let server = rcgen::CertificateParams::new(names).unwrap().signed_by(&key, &issuer).unwrap();
-    let authority = authority.self_signed(&authority_key).unwrap();
+    let authority = TestAuthority::new("authority");
+    let server = authority.issue("server", &["127.0.0.1", "larch.test"]);
     std::fs::write(folder.join("authority.pem"), authority.pem()).unwrap();
-    std::fs::write(folder.join("server.pem"), server.pem()).unwrap();
-    std::fs::write(folder.join("server.key"), key.serialize_pem()).unwrap();
+    std::fs::write(folder.join("server.pem"), server.pem).unwrap();
+    std::fs::write(folder.join("server.key"), server.key).unwrap();
     Certificates { folder }
 }
 

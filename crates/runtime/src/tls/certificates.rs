@@ -94,6 +94,8 @@ impl Source {
 mod tests {
     use std::time::Duration;
 
+    use larch_testkit::certificates::TestCertificate;
+
     use super::*;
     use crate::Compute;
 
@@ -102,11 +104,9 @@ mod tests {
         let file = tempfile::NamedTempFile::new().unwrap();
         let path = file.path().to_str().unwrap();
         let write = |name: &str, has_its_key: bool| {
-            let [own, other] = [(); 2].map(|()| rcgen::KeyPair::generate().unwrap());
-            let certificate =
-                rcgen::CertificateParams::new([name.to_owned()]).unwrap().self_signed(&own).unwrap();
-            let key = if has_its_key { own } else { other };
-            std::fs::write(path, certificate.pem() + &key.serialize_pem()).unwrap();
+            let own = TestCertificate::self_signed(&[name]);
+            let key = if has_its_key { own.key } else { TestCertificate::self_signed(&[]).key };
+            std::fs::write(path, own.pem + &key).unwrap();
         };
         write("first", true);
         let tls = ClientTls { cert_path: path, key_path: path, ca_path: path, ..ClientTls::default() };

@@ -28,19 +28,20 @@ impl CertificateNames {
 
 #[cfg(test)]
 mod tests {
-    use rcgen::{CertificateParams, DnType, KeyPair, SanType};
+    use larch_testkit::certificates::TestAuthority;
+    use rustls::pki_types::pem::PemObject;
 
     use super::*;
 
     #[test]
     fn only_exact_alternative_names_count() {
-        let names = ["a.example.com", "*.example.com", "10.0.0.1"].map(str::to_owned);
-        let mut parameters = CertificateParams::new(names).unwrap();
-        parameters.subject_alt_names.push(SanType::URI("spiffe://example.com/a".try_into().unwrap()));
-        parameters.distinguished_name.push(DnType::CommonName, "common");
-        let certificate = parameters.self_signed(&KeyPair::generate().unwrap()).unwrap();
+        let names = ["a.example.com", "*.example.com", "10.0.0.1", "spiffe://example.com/a"];
+        let certificate = TestAuthority::new("authority").issue("common", &names);
 
-        let names = CertificateNames::of_chain(&[certificate.der().clone()]);
+        let names =
+            CertificateNames::of_chain(
+                &[CertificateDer::from_pem_slice(certificate.pem.as_bytes()).unwrap()],
+            );
         assert_eq!(names.0[..], ["a.example.com", "*.example.com", "spiffe://example.com/a"]);
         for (member, is_member) in [
             ("a.example.com", true),

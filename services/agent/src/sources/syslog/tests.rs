@@ -1,6 +1,7 @@
 //! The syslog receiver on real sockets.
 
 use larch_runtime::ClientTls;
+use larch_testkit::certificates::TestCertificate;
 use tokio::io::AsyncWriteExt;
 use tokio_rustls::TlsConnector;
 
@@ -83,9 +84,9 @@ async fn datagrams_beyond_the_queue_are_counted() {
 async fn with_an_authority_only_its_senders_are_heard() {
     let folder = tempfile::tempdir().unwrap();
     let [cert, key] = ["cert", "key"].map(|name| folder.path().join(name).display().to_string());
-    let made = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
-    std::fs::write(&cert, made.cert.pem()).unwrap();
-    std::fs::write(&key, made.signing_key.serialize_pem()).unwrap();
+    let made = TestCertificate::self_signed(&["localhost"]);
+    std::fs::write(&cert, made.pem).unwrap();
+    std::fs::write(&key, made.key).unwrap();
     let (harness, address) =
         receiver(&format!("tls_config: {{cert_file: {cert}, key_file: {key}, ca_file: {cert}}}")).await;
     let connect = async |cert_path: &str, text: &str| {
