@@ -1,12 +1,13 @@
 //! An HTTP server for tests that notes every request and answers 200, like an Alertmanager or a remote-write target.
 
-use std::io::{BufRead, BufReader, Read, Write};
-use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU16, Ordering};
 
 use larch_testkit::http::DEADLINE;
 use parking_lot::{Condvar, Mutex};
+
+use crate::fake_server::{KEEP_ALIVE, serve};
 
 #[derive(Debug, Clone)]
 pub struct ReceivedRequest {
@@ -22,35 +23,35 @@ pub struct ReceivedRequest {
 pub struct Receiver {
     address: SocketAddr,
     status: Arc<AtomicU16>,
-    /// Sent as the header `Location`.
-    location: Option<String>,
     requests: Arc<(Mutex<Vec<ReceivedRequest>>, Condvar)>,
 }
 
 impl Receiver {
     pub fn start() -> Self {
-        Self::answering(200, None)
+        Self::answering(200, String::new())
     }
 
     /// Redirects all requests to `location`.
     pub fn redirecting(status: u16, location: &str) -> Self {
-        Self::answering(status, Some(location.to_owned()))
+        Self::answering(status, format!("location: {location}\r\n"))
     }
 
-    #[expect(clippy::disallowed_methods, reason = "the thread ends with the test")]
-    fn answering(status: u16, location: Option<String>) -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
-        let address = listener.local_addr().expect("an address");
-        let receiver =
-            Self { address, status: Arc::new(AtomicU16::new(status)), location, requests: Arc::default() };
-        let server = receiver.clone();
-        std::thread::spawn(move || {
-            for stream in listener.incoming().flatten() {
-                let server = server.clone();
-                std::thread::spawn(move || server.serve(stream));
-            }
+    fn answering(status: u16, headers: String) -> Self {
+        let status = Arc::new(AtomicU16::new(status));
+        let requests = Arc::new((Mutex::new(Vec::new()), Condvar::new()));
+        let current_status = Arc::clone(&status);
+        let received = Arc::clone(&requests);
+        let address = serve(move |request, _| {
+            let status = current_status.load(Ordering::Relaxed);
+            received.0.lock().push(ReceivedRequest {
+                head: request.head.clone(),
+                body: request.body.clone(),
+                status,
+            });
+            received.1.notify_all();
+            format!("HTTP/1.1 {status} \r\n{headers}{KEEP_ALIVE}content-length: 0\r\n\r\n")
         });
-        receiver
+        Self { address, status, requests }
     }
 
     pub fn address(&self) -> SocketAddr {
@@ -74,40 +75,4 @@ impl Receiver {
         assert!(!timeout.timed_out(), "{} requests came, the last: {:?}", requests.len(), requests.last());
         requests.clone()
     }
-
-    /// Answers all requests of a connection.
-    fn serve(&self, mut stream: TcpStream) {
-        let Ok(copy) = stream.try_clone() else { return };
-        let mut reader = BufReader::new(copy);
-        while let Some((head, body)) = read_request(&mut reader) {
-            let status = self.status.load(Ordering::Relaxed);
-            self.requests.0.lock().push(ReceivedRequest { head, body, status });
-            self.requests.1.notify_all();
-            let location = self.location.as_ref().map(|to| format!("location: {to}\r\n")).unwrap_or_default();
-            let response = format!("HTTP/1.1 {status} \r\n{location}content-length: 0\r\n\r\n");
-            if stream.write_all(response.as_bytes()).is_err() {
-                return;
-            }
-        }
-    }
-}
-
-fn read_request(reader: &mut BufReader<TcpStream>) -> Option<(String, Vec<u8>)> {
-    let mut head = String::new();
-    loop {
-        let before = head.len();
-        if reader.read_line(&mut head).ok()? == 0 {
-            return None;
-        }
-        if head[before..].trim().is_empty() {
-            break;
-        }
-    }
-    let length = head.lines().find_map(|line| {
-        let (name, value) = line.split_once(':')?;
-        name.eq_ignore_ascii_case("content-length").then(|| value.trim().parse().ok())?
-    });
-    let mut body = vec![0; length.unwrap_or(0)];
-    reader.read_exact(&mut body).ok()?;
-    Some((head, body))
 }

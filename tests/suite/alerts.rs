@@ -4,8 +4,8 @@
 use std::path::Path;
 
 use larch_testkit::http::with_query;
-use larch_testkit::process::{ServerProcess, with_config};
-use larch_tests::{Cluster, ReceivedRequest, Receiver, binary, node, now, push_json};
+use larch_testkit::process::ServerProcess;
+use larch_tests::{Cluster, ReceivedRequest, Receiver, node, now, push_rows, start_larch};
 use larch_types::Timestamp;
 use serde_json::{Value, json};
 
@@ -45,9 +45,7 @@ ruler:
         alertmanager.address(),
         prometheus.address()
     );
-    let larch = ServerProcess::start(with_config(binary("larch"), folder, &settings));
-    larch.get_until("/ready", |answer| answer.status == 200);
-    larch
+    start_larch(folder, &settings)
 }
 
 /// All alerts of this name that an Alertmanager got.
@@ -81,10 +79,8 @@ fn alerts_and_samples_survive_a_crash() {
     prometheus.set_status(503);
 
     let larch = start(folder.path(), &alertmanager, &prometheus);
-    let lines: Vec<(i64, String)> =
-        (0..3).map(|number| (now().nanos() + number, format!("error {number}"))).collect();
-    let lines: Vec<(i64, &str)> = lines.iter().map(|(time, line)| (*time, line.as_str())).collect();
-    push(&larch, &lines);
+    let rows = (0..3).map(|number| (now().nanos() + number, format!("error {number}")));
+    push_rows(&larch, None, &json!({"app": "checkout"}), rows);
 
     let requests = alertmanager.wait_until(|requests| alerts(requests, "CheckoutErrors").len() >= 2);
     let head = requests[0].head.to_ascii_lowercase();
@@ -135,7 +131,7 @@ fn only_selectors_that_name_the_history_match_it() {
     ]);
     let group = json!({"name": "panics", "interval": "1s", "rules": rules});
     assert_eq!(larch.request("POST", "/loki/api/v1/rules/n", &[], &group.to_string()).status, 202);
-    push(&larch, &[(now().nanos(), "panic: out of crates")]);
+    push_rows(&larch, None, &json!({"app": "checkout"}), [(now().nanos(), "panic: out of crates")]);
 
     let before = alertmanager.wait_until(|requests| !alerts(requests, "Changed").is_empty()).len();
     let requests = alertmanager.wait_until(|requests| alerts(&requests[before..], "Panic").len() >= 2);
@@ -220,8 +216,7 @@ fn start_firing(folder: &Path, ruler: &str) -> ServerProcess {
     let settings = format!(
         "auth_enabled: false\ncommon: {{path_prefix: ./data, replication_factor: 1}}\nruler: {{{ruler}}}"
     );
-    let larch = ServerProcess::start(with_config(binary("larch"), folder, &settings));
-    larch.get_until("/ready", |answer| answer.status == 200);
+    let larch = start_larch(folder, &settings);
     let group = "{name: g, interval: 1s, rules: [{alert: A, expr: vector(1)}]}";
     assert_eq!(larch.request("POST", "/loki/api/v1/rules/n", &[], group).status, 202);
     larch
@@ -350,11 +345,4 @@ fn assert_uninterrupted(notifications: &[Value]) {
 /// The uncompressed body of a remote write.
 fn samples(request: &ReceivedRequest) -> Vec<u8> {
     snap::raw::Decoder::new().decompress_vec(&request.body).expect("snappy")
-}
-
-fn push(larch: &ServerProcess, lines: &[(i64, &str)]) {
-    let values: Vec<Value> = lines.iter().map(|(time, line)| json!([time.to_string(), line])).collect();
-    let stream = json!({"stream": {"app": "checkout"}, "values": values});
-    let answer = push_json(&mut larch.client(), None, &[stream]).expect("an answer");
-    assert_eq!(answer.status, 204, "{answer:?}");
 }

@@ -9,9 +9,9 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use larch_testkit::http::{Client, with_query};
-use larch_testkit::process::{ServerProcess, with_config};
+use larch_testkit::process::ServerProcess;
 use larch_testkit::soak;
-use larch_tests::{binary, now, push_json};
+use larch_tests::{now, push_streams, start_larch};
 use larch_types::{Span, Timestamp};
 use serde_json::{Value, json};
 
@@ -71,11 +71,10 @@ const SOAK_LOAD: Load = Load {
 fn many_clients_of_two_tenants() {
     let load = soak::size(QUICK_LOAD, SOAK_LOAD);
     let folder = tempfile::tempdir().expect("a folder");
-    let larch = ServerProcess::start(with_config(binary("larch"), folder.path(), SETTINGS));
-    larch.get_until("/ready", |answer| answer.status == 200);
+    let larch = start_larch(folder.path(), SETTINGS);
     let end = now();
-    push(&larch, "large", load.large_rows, end);
-    push(&larch, "small", 500, end);
+    push_orders(&larch, "large", load.large_rows, end);
+    push_orders(&larch, "small", 500, end);
     let alone = run(larch.address(), &[("small", load.small_clients)], load.lasts, end);
     let both = [("large", load.large_clients), ("small", load.small_clients)];
     let together = run(larch.address(), &both, load.lasts, end);
@@ -94,9 +93,8 @@ fn many_clients_of_two_tenants() {
 }
 
 /// Pushes rows of the last hour in eight streams.
-fn push(larch: &ServerProcess, tenant: &str, rows: usize, end: Timestamp) {
+fn push_orders(larch: &ServerProcess, tenant: &str, rows: usize, end: Timestamp) {
     const BATCH: usize = 5_000;
-    let mut client = larch.client();
     let apart = Span::from_hours(1).nanos() / rows as i64;
     for first in (0..rows).step_by(BATCH) {
         let mut streams: Vec<Vec<Value>> = vec![Vec::new(); 8];
@@ -111,8 +109,7 @@ fn push(larch: &ServerProcess, tenant: &str, rows: usize, end: Timestamp) {
         }
         let stream = |(number, values): (usize, Vec<Value>)| json!({"stream": {"app": format!("a{number}")}, "values": values});
         let streams: Vec<Value> = streams.into_iter().enumerate().map(stream).collect();
-        let answer = push_json(&mut client, Some(tenant), &streams).expect("an answer");
-        assert_eq!(answer.status, 204, "{}", answer.body);
+        push_streams(larch, Some(tenant), &streams);
     }
 }
 

@@ -6,13 +6,14 @@
 
 use std::path::Path;
 
-use larch_testkit::http::Client;
 use larch_testkit::process::{ServerProcess, with_config};
-use larch_tests::{RecordedQueries, binary, now, push_batches, push_json, recorded_rows};
+use larch_tests::{
+    RecordedQueries, binary, flush_all, now, push_batches, push_rows, recorded_rows, start_larch,
+};
 use larch_types::Timestamp;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
-use serde_json::{Value, json};
+use serde_json::json;
 
 /// Tenant of the recording.
 const SETTINGS: &str = "
@@ -48,8 +49,7 @@ fn recorded_answers_come_back_from_sealed_rows() {
     let folder = tempfile::tempdir().expect("a folder");
     let mut command = with_config(binary("larch"), folder.path(), SETTINGS);
     command.args(["-ingester.sealing.min-size=1B", "-ingester.sealing.cpu-share=1"]);
-    let larch = ServerProcess::start(command);
-    larch.get_until("/ready", |answer| answer.status == 200);
+    let larch = ServerProcess::start_ready(command);
     let rows = recorded_rows();
     let mut random = StdRng::seed_from_u64(1);
     for number in 0..rows.len() {
@@ -79,11 +79,7 @@ fn recorded_answers_come_back_from_sealed_rows() {
 #[test]
 fn recorded_answers_come_back_wherever_the_rows_are() {
     let folder = tempfile::tempdir().expect("a folder");
-    let start = || {
-        let larch = ServerProcess::start(with_config(binary("larch"), folder.path(), SETTINGS));
-        larch.get_until("/ready", |answer| answer.status == 200);
-        larch
-    };
+    let start = || start_larch(folder.path(), SETTINGS);
     let queries = RecordedQueries::read();
     let check = |larch: &ServerProcess, rows_are: &str| {
         queries.check(&format!("with rows {rows_are}"), &mut [larch.client()]);
@@ -115,11 +111,7 @@ fn recorded_answers_come_back_wherever_the_rows_are() {
     check(&larch, "in the store alone");
     larch.stop();
     let settings = SETTINGS.replace("limits_config:\n", FINELY_SPLIT);
-    let start = || {
-        let larch = ServerProcess::start(with_config(binary("larch"), folder.path(), &settings));
-        larch.get_until("/ready", |answer| answer.status == 200);
-        larch
-    };
+    let start = || start_larch(folder.path(), &settings);
     let larch = start();
     check(&larch, "in the store, and queries split as finely as they can be");
     check(&larch, "in answers that were kept");
@@ -168,11 +160,7 @@ fn damage(directory: &Path) {
 #[test]
 fn recorded_answers_come_back_from_objects_of_their_own() {
     let folder = tempfile::tempdir().expect("a folder");
-    let start = || {
-        let larch = ServerProcess::start(with_config(binary("larch"), folder.path(), SETTINGS));
-        larch.get_until("/ready", |answer| answer.status == 200);
-        larch
-    };
+    let start = || start_larch(folder.path(), SETTINGS);
     let queries = RecordedQueries::read();
     let check = |larch: &ServerProcess, rows_are: &str| {
         queries.check(&format!("with rows {rows_are}"), &mut [larch.client()]);
@@ -184,7 +172,7 @@ fn recorded_answers_come_back_from_objects_of_their_own() {
     for first in [0, 1] {
         push_batches(&mut larch.client(), batches.iter().skip(first).step_by(2));
         for tenant in TENANTS {
-            push_noise(&mut larch.client(), tenant, &mut random);
+            push_noise(&larch, tenant, &mut random);
             let flushed = larch.request("POST", "/flush/tenant", &[("x-scope-orgid", tenant)], "");
             assert_eq!(flushed.status, 204, "{}", flushed.body);
         }
@@ -206,9 +194,7 @@ fn recorded_answers_come_back_after_a_rebuild_and_a_restore() {
     let data = folder.path().join("conformance-data");
     let start = |interval: &str| {
         let settings = format!("{SETTINGS}compactor: {{compaction_interval: {interval}}}");
-        let larch = ServerProcess::start(with_config(binary("larch"), folder.path(), &settings));
-        larch.get_until("/ready", |answer| answer.status == 200);
-        larch
+        start_larch(folder.path(), &settings)
     };
     let larchctl = |arguments: &[&str]| {
         let mut command = binary("larchctl");
@@ -218,7 +204,6 @@ fn recorded_answers_come_back_after_a_rebuild_and_a_restore() {
     let queries = RecordedQueries::read();
     let batches = recorded_rows();
     let mut random = StdRng::seed_from_u64(1);
-    let flush = |larch: &ServerProcess| assert_eq!(larch.request("POST", "/flush/all", &[], "").status, 204);
     let push = |larch: &ServerProcess, part| {
         push_batches(&mut larch.client(), batches.iter().skip(part).step_by(14))
     };
@@ -226,14 +211,14 @@ fn recorded_answers_come_back_after_a_rebuild_and_a_restore() {
     let larch = start("200ms");
     for part in 0..12 {
         push(&larch, part);
-        flush(&larch);
+        flush_all(&larch);
     }
     larch.get_until("/metrics", |answer| answer.body.contains(r#"segments_total{action="merged"}"#));
     larch.stop();
     let larch = start("24h");
     push(&larch, 12);
-    push_noise(&mut larch.client(), TENANTS[0], &mut random);
-    flush(&larch);
+    push_noise(&larch, TENANTS[0], &mut random);
+    flush_all(&larch);
     // Only the backup flushes these rows.
     push(&larch, 13);
     std::fs::create_dir(folder.path().join("backup")).expect("a folder");
@@ -274,14 +259,11 @@ fn remove_catalog(path: &Path) -> usize {
 
 /// Pushes half a megabyte of random data, nine hours after the last row, so that the segment is too large to be
 /// embedded.
-fn push_noise(client: &mut Client, tenant: &str, random: &mut StdRng) {
-    let time = Timestamp::from_secs(1_790_856_000).nanos().to_string();
+fn push_noise(larch: &ServerProcess, tenant: &str, random: &mut StdRng) {
+    let time = Timestamp::from_secs(1_790_856_000).nanos();
     let mut line =
         || -> String { (0..10_000).map(|_| char::from(random.random_range(b' '..=b'~'))).collect() };
-    let values: Vec<Value> = (0..50).map(|_| json!([time, line()])).collect();
-    let stream = json!({"stream": {"app": "noise"}, "values": values});
-    let answer = push_json(client, Some(tenant), &[stream]).expect("an answer");
-    assert_eq!(answer.status, 204, "{}", answer.body);
+    push_rows(larch, Some(tenant), &json!({"app": "noise"}), (0..50).map(|_| (time, line())));
 }
 
 fn objects_of_their_own(folder: &Path) -> usize {

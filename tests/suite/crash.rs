@@ -9,7 +9,7 @@ use std::sync::mpsc::{SyncSender, sync_channel};
 
 use larch_testkit::http::{Client, DEADLINE, with_query};
 use larch_testkit::process::ServerProcess;
-use larch_tests::{binary, now, push_json};
+use larch_tests::{binary, lines_in, now, push_json};
 use larch_types::{Span, Timestamp};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
@@ -226,12 +226,9 @@ fn rows(larch: &ServerProcess, sender: &Sender) -> BTreeMap<String, usize> {
     let end = end(sender).nanos().to_string();
     let limit = QUERY_LIMIT.to_string();
     let parameters = [("query", query.as_str()), ("start", &start), ("end", &end), ("limit", &limit)];
-    let answer = ask(larch, &with_query("/loki/api/v1/query_range", parameters));
     let mut rows = BTreeMap::new();
-    for stream in answer["data"]["result"].as_array().expect("streams") {
-        for row in stream["values"].as_array().expect("rows") {
-            *rows.entry(row[1].as_str().expect("a line").to_owned()).or_default() += 1;
-        }
+    for line in lines_in(&larch.get(&with_query("/loki/api/v1/query_range", parameters))) {
+        *rows.entry(line).or_default() += 1;
     }
     assert!(rows.len() < QUERY_LIMIT, "more lines than one query returns");
     rows

@@ -2,7 +2,7 @@
 
 use larch_testkit::http::with_query;
 use larch_testkit::process::ServerProcess;
-use larch_tests::{binary, now, push_json};
+use larch_tests::{binary, lines_in, now, push_rows, push_streams};
 use serde_json::{Value, json};
 
 const DELETE: &str = "/loki/api/v1/delete";
@@ -10,9 +10,7 @@ const DELETE: &str = "/loki/api/v1/delete";
 /// Number of lines that a log query and a metric query find.
 fn lines(larch: &ServerProcess) -> (usize, Option<String>) {
     let path = with_query("/loki/api/v1/query_range", [("query", r#"{app="shop"}"#), ("limit", "1000")]);
-    let answer: Value = serde_json::from_str(&larch.get(&path).body).expect("JSON");
-    let streams = answer["data"]["result"].as_array().expect("streams").clone();
-    let found = streams.iter().map(|stream| stream["values"].as_array().expect("lines").len()).sum();
+    let found = lines_in(&larch.get(&path)).len();
     let path = with_query("/loki/api/v1/query", [("query", r#"sum(count_over_time({app="shop"}[1h]))"#)]);
     let answer: Value = serde_json::from_str(&larch.get(&path).body).expect("JSON");
     (found, answer["data"]["result"][0]["value"][1].as_str().map(str::to_owned))
@@ -34,9 +32,7 @@ fn start_server(folder: &std::path::Path) -> ServerProcess {
     command.current_dir(folder).env_clear();
     command.args(["-server.http-listen-port=0", "-ingester.wal.disk-full-threshold=0"]);
     command.args(["-compactor.retention-enabled=true", "-compactor.delete-request-cancel-period=24h"]);
-    let larch = ServerProcess::start(command);
-    larch.get_until("/ready", |answer| answer.status == 200);
-    larch
+    ServerProcess::start_ready(command)
 }
 
 /// Checks the users that the fields list, and the number of their lines in fields and patterns.
@@ -74,7 +70,7 @@ fn deleted_lines_have_no_fields_and_no_patterns() {
             values.push(json!([(time + n).to_string(), line.to_string()]));
         }
         let streams = [json!({"stream": {"app": "shop"}, "values": values})];
-        assert_eq!(push_json(&mut larch.client(), None, &streams).expect("an answer").status, 204);
+        push_streams(&larch, None, &streams);
     };
     // Half of the lines are stored, the others are in memory.
     push(0);
@@ -96,11 +92,8 @@ fn deleted_lines_are_hidden_at_once_and_come_back() {
     let larch = start_server(folder.path());
     let time = now().nanos() - 60_000_000_000;
     let push = |from: i64| {
-        let line = |n: i64| json!([(time + n).to_string(), format!("order of user-{}", n % 4)]);
-        let values: Vec<Value> = (from..from + 20).map(line).collect();
-        let pushed =
-            push_json(&mut larch.client(), None, &[json!({"stream": {"app": "shop"}, "values": values})]);
-        assert_eq!(pushed.expect("an answer").status, 204);
+        let rows = (from..from + 20).map(|n| (time + n, format!("order of user-{}", n % 4)));
+        push_rows(&larch, None, &json!({"app": "shop"}), rows);
     };
     // Half of the lines are stored, the others are in memory.
     push(0);

@@ -32,8 +32,7 @@ fn the_demo_has_an_incident_goes_on_and_leaves_nothing() {
     let folder = tempfile::tempdir().expect("a folder");
     let mut command = demo(folder.path());
     command.arg("-log.level=info");
-    let larch = ServerProcess::start(command);
-    larch.get_until("/ready", |answer| answer.status == 200);
+    let larch = ServerProcess::start_ready(command);
     let ready = now().nanos().to_string();
     let count = |logql: &str| {
         let answer = larch.get(&with_query("/loki/api/v1/query", [("query", logql)]));

@@ -2,7 +2,7 @@
 
 use larch_testkit::http::with_query;
 use larch_testkit::process::ServerProcess;
-use larch_tests::{binary, now, push_json};
+use larch_tests::{binary, now, push_rows};
 use serde_json::{Value, json};
 
 const LINES: &str = r#"{app="shop"} |= "order""#;
@@ -47,14 +47,10 @@ fn queries_are_explained_and_asked_from_the_command_line() {
     let mut command = binary("larch");
     command.current_dir(folder.path()).env_clear();
     command.args(["-server.http-listen-port=0", "-ingester.wal.disk-full-threshold=0"]);
-    let larch = ServerProcess::start(command);
-    larch.get_until("/ready", |answer| answer.status == 200);
+    let larch = ServerProcess::start_ready(command);
     let time = now().nanos() - 1_000_000_000;
-    let values: Vec<Value> =
-        (0..20).map(|n| json!([(time + n).to_string(), format!("order {n} accepted")])).collect();
-    let pushed =
-        push_json(&mut larch.client(), None, &[json!({"stream": {"app": "shop"}, "values": values})]);
-    assert_eq!(pushed.expect("an answer").status, 204);
+    let rows = (0..20).map(|n| (time + n, format!("order {n} accepted")));
+    push_rows(&larch, None, &json!({"app": "shop"}), rows);
 
     // The ingester has the rows.
     let (data, of_rows) = explained(&larch, LINES);

@@ -1,8 +1,8 @@
 //! The habits of the clients of Elasticsearch, Seq and OTLP: calls before the first record, large batches, equal records.
 
 use larch_testkit::http::{HttpResponse, with_query};
-use larch_testkit::process::{ServerProcess, with_config};
-use larch_tests::{PUSH, binary, now};
+use larch_testkit::process::ServerProcess;
+use larch_tests::{PUSH, now, start_larch};
 use serde_json::{Value, json};
 
 const SETTINGS: &str = "
@@ -22,8 +22,7 @@ impl Server {
     fn start(overrides: &str) -> Self {
         let folder = tempfile::tempdir().expect("a folder");
         std::fs::write(folder.path().join("overrides.yaml"), overrides).expect("write the overrides");
-        let larch = ServerProcess::start(with_config(binary("larch"), folder.path(), SETTINGS));
-        larch.get_until("/ready", |answer| answer.status == 200);
+        let larch = start_larch(folder.path(), SETTINGS);
         Self { larch, _folder: folder }
     }
 

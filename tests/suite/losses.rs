@@ -4,8 +4,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use larch_testkit::http::{HttpResponse, with_query};
-use larch_testkit::process::{ServerProcess, with_config};
-use larch_tests::{binary, now, push_json};
+use larch_testkit::process::ServerProcess;
+use larch_tests::{binary, lines_in, now, push_lines, push_streams, start_larch, try_push_line};
 use larch_types::Span;
 use serde_json::{Value, json};
 
@@ -24,28 +24,16 @@ fn start(folder: &Path) -> ServerProcess {
 }
 
 fn start_with(folder: &Path, more_settings: &str) -> ServerProcess {
-    let larch =
-        ServerProcess::start(with_config(binary("larch"), folder, &format!("{SETTINGS}{more_settings}")));
-    larch.get_until("/ready", |answer| answer.status == 200);
-    larch
-}
-
-fn push(larch: &ServerProcess, line: &str) -> HttpResponse {
-    let stream = json!({"stream": {"app": "a"}, "values": [[now().nanos().to_string(), line]]});
-    push_json(&mut larch.client(), None, &[stream]).expect("an answer")
+    start_larch(folder, &format!("{SETTINGS}{more_settings}"))
 }
 
 /// Lines and warnings of a query over everything.
 fn query(larch: &ServerProcess) -> (Vec<String>, Vec<String>) {
     let answer = larch.get(&with_query("/loki/api/v1/query_range", [("query", r#"{app="a"}"#)]));
-    assert_eq!(answer.status, 200, "{}", answer.body);
+    let mut lines = lines_in(&answer);
+    lines.sort();
     let body: Value = serde_json::from_str(&answer.body).expect("JSON");
     let text = |value: &Value| value.as_str().expect("a text").to_owned();
-    let mut lines = Vec::new();
-    for stream in body["data"]["result"].as_array().expect("streams") {
-        lines.extend(stream["values"].as_array().expect("values").iter().map(|value| text(&value[1])));
-    }
-    lines.sort();
     let warnings = body["warnings"].as_array().map(|all| all.iter().map(text).collect()).unwrap_or_default();
     (lines, warnings)
 }
@@ -74,9 +62,9 @@ fn files(folder: &Path, part_of_name: &str) -> Vec<PathBuf> {
 fn a_deleted_log_rejects_pushes_and_saves_what_is_in_memory() {
     let folder = tempfile::tempdir().expect("a folder");
     let larch = start(folder.path());
-    assert_eq!(push(&larch, "before").status, 204);
+    push_lines(&larch, None, ["before"]);
     fs::remove_dir_all(folder.path().join("data/wal")).expect("remove the log");
-    let refused = push(&larch, "after");
+    let refused = try_push_line(&larch, None, "after");
     assert_eq!(refused.status, 503, "{refused:?}");
     assert!(refused.body.contains("restart the process"), "{refused:?}");
     let unready = larch.get("/ready");
@@ -89,7 +77,7 @@ fn a_deleted_log_rejects_pushes_and_saves_what_is_in_memory() {
     larch.kill();
     let larch = start(folder.path());
     assert_eq!(query(&larch).0, ["before"]);
-    assert_eq!(push(&larch, "again").status, 204);
+    push_lines(&larch, None, ["again"]);
 }
 
 #[test]
@@ -98,7 +86,7 @@ fn a_truncated_log_is_reported() {
     let larch = start(folder.path());
     let lines: Vec<String> = (0..10).map(|number| format!("line {number}")).collect();
     for line in &lines {
-        assert_eq!(push(&larch, line).status, 204);
+        push_lines(&larch, None, [line]);
     }
     larch.kill();
     let log = files(&folder.path().join("data/wal"), ".wal").pop().expect("a log file");
@@ -116,7 +104,7 @@ fn a_deleted_object_of_the_catalog_is_reported() {
     let folder = tempfile::tempdir().expect("a folder");
     let larch = start(folder.path());
     for line in ["one", "two", "three"] {
-        assert_eq!(push(&larch, line).status, 204);
+        push_lines(&larch, None, [line]);
         let flushed = larch.request("POST", "/flush/tenant", &[("X-Scope-OrgID", "fake")], "");
         assert_eq!(flushed.status, 204, "{flushed:?}");
     }
@@ -145,7 +133,7 @@ fn a_corrupt_segment_is_named_and_repaired_while_the_server_runs() {
     let time = now().minus(Span::from_days(2)).nanos().to_string();
     for line in ["one", "two"] {
         let stream = json!({"stream": {"app": "a"}, "values": [[time, line]]});
-        assert_eq!(push_json(&mut larch.client(), None, &[stream]).expect("an answer").status, 204);
+        push_streams(&larch, None, &[stream]);
         assert_eq!(larch.request("POST", "/flush/tenant", &[("X-Scope-OrgID", "fake")], "").status, 204);
     }
     larch.get_until("/metrics", |_| {

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use larch_testkit::http::{Client, with_query};
-use larch_testkit::process::{ServerProcess, with_config};
-use larch_tests::{Cluster, REPLICATED, binary, node, now, push_json};
+use larch_testkit::process::ServerProcess;
+use larch_tests::{Cluster, REPLICATED, binary, node, now, push_json, push_streams, start_larch};
 use serde_json::{Value, json};
 
 const SETTINGS: &str = "
@@ -165,7 +165,7 @@ fn row(labels: Value, line: &str) -> Value {
 }
 
 /// Sends pushes of several tenants and checks the responses.
-fn push(client: &mut Client) {
+fn send_good_and_bad_pushes(client: &mut Client) {
     let twice = row(json!({"app": "shop"}), "one");
     let pod = json!({"app": "shop", "pod": "p1"});
     for (tenant, streams, status) in [
@@ -248,15 +248,14 @@ fn what_is_documented_is_shown() {
     assert!(documented().len() > 150, "the page has all of them");
     let folder = tempfile::tempdir().expect("a folder");
     std::fs::write(folder.path().join("overrides.yaml"), OVERRIDES).expect("the overrides");
-    let larch = ServerProcess::start(with_config(binary("larch"), folder.path(), SETTINGS));
-    larch.get_until("/ready", |answer| answer.status == 200);
+    let larch = start_larch(folder.path(), SETTINGS);
     let mut client = larch.client();
-    push(&mut client);
+    send_good_and_bad_pushes(&mut client);
     larch.request("POST", "/flush", &[], "");
     larch.get_until("/metrics", |answer| {
         answer.body.contains("loki_ingester_chunks_stored_total{tenant=\"acme\"} 1")
     });
-    push(&mut client);
+    send_good_and_bad_pushes(&mut client);
     query(&mut client);
     larch.request("POST", "/ingester/prepare_shutdown", &[], "");
 
@@ -291,8 +290,7 @@ fn what_is_documented_is_shown() {
     larch.request("DELETE", "/ingester/prepare_shutdown", &[], "");
     assert_eq!(Scrape::of(&larch).sum("loki_ingester_shutdown_marker"), 0.0);
     larch.stop();
-    let larch = ServerProcess::start(with_config(binary("larch"), folder.path(), SETTINGS));
-    larch.get_until("/ready", |answer| answer.status == 200);
+    let larch = start_larch(folder.path(), SETTINGS);
     let scrape = Scrape::of(&larch);
     for (series, least) in [
         ("loki_ingester_wal_recovered_entries_total", 4.0),
@@ -317,7 +315,7 @@ fn backup_logs_have_their_own_metrics() {
     let nodes = [node("a", "larch", "a"), node("b", "larch", "b"), node("c", "larch", "c")];
     let cluster = Cluster::start_with(&nodes, "auth_enabled: false", &REPLICATED);
     let streams = [row(json!({"app": "shop"}), "one")];
-    assert_eq!(push_json(&mut cluster.node("a").client(), None, &streams).expect("an answer").status, 204);
+    push_streams(cluster.node("a"), None, &streams);
     // The push has succeeded, so at least one backup has synced it.
     let scrapes = nodes.map(|node| Scrape::of(cluster.node(node.name)));
     for name in ["records_total", "sync_duration_seconds_count", "bytes"] {

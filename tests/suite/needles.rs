@@ -2,7 +2,7 @@
 
 use larch_testkit::http::with_query;
 use larch_testkit::process::ServerProcess;
-use larch_tests::{binary, now, push_json};
+use larch_tests::{binary, now, push_streams};
 use serde_json::{Value, json};
 
 /// Each service has more than 128 KiB, so it gets a chunk of its own.
@@ -63,12 +63,10 @@ fn ids_and_addresses_are_found_in_few_chunks() {
     let mut command = binary("larch");
     command.current_dir(folder.path()).env_clear();
     command.args(["-server.http-listen-port=0", "-ingester.wal.disk-full-threshold=0"]);
-    let larch = ServerProcess::start(command);
-    larch.get_until("/ready", |answer| answer.status == 200);
+    let larch = ServerProcess::start_ready(command);
     let start = now().nanos() - 10_000_000_000;
     for service in 0..SERVICES {
-        let pushed = push_json(&mut larch.client(), None, &[stream(service, start)]);
-        assert_eq!(pushed.expect("an answer").status, 204);
+        push_streams(&larch, None, &[stream(service, start)]);
     }
     check(&larch);
     assert_eq!(larch.request("POST", "/flush/tenant", &[], "").status, 204);

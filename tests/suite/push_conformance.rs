@@ -3,10 +3,9 @@
 //! Each case has its own tenant. `conformance/push_not_yet.txt` lists missing features and may only get shorter.
 //! `conformance/push_rules.jsonl` contains additional cases that follow from the specification but were not recorded.
 
-use larch_testkit::process::{ServerProcess, with_config};
 use larch_tests::{
-    RECORDED_PUSHES, RECORDED_PUSHES_NOT_YET, binary, check_against_list, ids_listed, read_cases,
-    replay_pushes,
+    RECORDED_PUSHES, RECORDED_PUSHES_NOT_YET, check_against_list, ids_listed, read_cases, replay_pushes,
+    start_larch,
 };
 
 const RULES: &str = include_str!("../conformance/push_rules.jsonl");
@@ -32,8 +31,7 @@ fn pushes_are_answered_and_stored_by_the_rules() {
 #[track_caller]
 fn check_cases(what: &str, cases: &str, at_least: usize, not_yet: &str) {
     let folder = tempfile::tempdir().expect("a folder");
-    let larch = ServerProcess::start(with_config(binary("larch"), folder.path(), SETTINGS));
-    larch.get_until("/ready", |answer| answer.status == 200);
+    let larch = start_larch(folder.path(), SETTINGS);
     let cases = read_cases(cases);
     assert!(cases.len() > at_least, "{} cases", cases.len());
     let outcomes = replay_pushes(&mut [larch.client()], &cases);

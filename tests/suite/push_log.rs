@@ -1,8 +1,8 @@
 //! Tests the optional log messages about pushes, enabled globally and for single tenants.
 
 use larch_testkit::http::Client;
-use larch_testkit::process::{ServerProcess, with_config};
-use larch_tests::{PUSH, binary, now};
+use larch_testkit::process::ServerProcess;
+use larch_tests::{PUSH, now, start_larch};
 use serde_json::json;
 
 const SETTINGS: &str = "
@@ -81,8 +81,7 @@ const NAMELESS: (&str, &str) = (r#"{"zone":"a"}"#, "three");
 fn each_switch_has_its_line() {
     let folder = tempfile::tempdir().expect("a folder");
     std::fs::write(folder.path().join("overrides.yaml"), OVERRIDES).expect("the overrides");
-    let mut larch = ServerProcess::start(with_config(binary("larch"), folder.path(), SETTINGS));
-    larch.get_until("/ready", |answer| answer.status == 200);
+    let mut larch = start_larch(folder.path(), SETTINGS);
     let client = &mut larch.client();
     let asked = |tenant, forwarded, streams| Push { tenant, forwarded, streams };
 

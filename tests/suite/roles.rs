@@ -50,8 +50,7 @@ fn one_process_runs_the_roles_of_a_group() {
     let folder = tempfile::tempdir().expect("a folder");
     let mut command = with_config(binary("larch"), folder.path(), SHARED);
     command.arg("-target=write,query-scheduler");
-    let larch = ServerProcess::start(command);
-    larch.get_until("/ready", |answer| answer.status == 200);
+    let larch = ServerProcess::start_ready(command);
     let services = larch.get("/services").body;
     for role in ROLES {
         let wanted = ["distributor", "ingester", "query-frontend"].contains(&role);

@@ -1,11 +1,8 @@
 //! Stops an ingester in every supported way and checks where its rows are afterwards.
 
-use std::path::Path;
-
 use larch_testkit::http::with_query;
-use larch_testkit::process::{ServerProcess, with_config};
-use larch_tests::{binary, now, push_json};
-use serde_json::{Value, json};
+use larch_testkit::process::ServerProcess;
+use larch_tests::{lines_in, push_lines, start_larch, try_push_line};
 
 const SETTINGS: &str = "
 auth_enabled: false
@@ -14,41 +11,21 @@ common: {path_prefix: ./data, replication_factor: 1}
 ingester: {wal: {disk_full_threshold: 0}}
 ";
 
-fn start(folder: &Path) -> ServerProcess {
-    let larch = ServerProcess::start(with_config(binary("larch"), folder, SETTINGS));
-    larch.get_until("/ready", |answer| answer.status == 200);
-    larch
-}
-
-fn push(larch: &ServerProcess, line: &str) -> u16 {
-    let stream = json!({"stream": {"app": "a"}, "values": [[now().nanos().to_string(), line]]});
-    push_json(&mut larch.client(), None, &[stream]).expect("an answer").status
-}
-
 fn lines(larch: &ServerProcess) -> Vec<String> {
     let path = with_query("/loki/api/v1/query_range", [("query", r#"{app="a"}"#)]);
-    let answer = larch.get(&path);
-    assert_eq!(answer.status, 200, "{}", answer.body);
-    let body: Value = serde_json::from_str(&answer.body).expect("JSON");
-    let mut lines = Vec::new();
-    for stream in body["data"]["result"].as_array().expect("streams") {
-        for value in stream["values"].as_array().expect("values") {
-            lines.push(value[1].as_str().expect("a line").to_owned());
-        }
-    }
-    lines
+    lines_in(&larch.get(&path))
 }
 
 /// Stops a process and starts it again, either with its disk or with the object store only.
 fn check(end: impl FnOnce(ServerProcess), store_has_it: bool) {
     let folder = tempfile::tempdir().expect("a folder");
-    let larch = start(folder.path());
-    assert_eq!(push(&larch, "line"), 204);
+    let larch = start_larch(folder.path(), SETTINGS);
+    push_lines(&larch, None, ["line"]);
     end(larch);
     if store_has_it {
         std::fs::remove_dir_all(folder.path().join("data/wal")).expect("remove the log");
     }
-    let larch = start(folder.path());
+    let larch = start_larch(folder.path(), SETTINGS);
     assert_eq!(lines(&larch), ["line"]);
     assert_eq!(larch.get("/ingester/prepare_shutdown").body, "unset");
     larch.stop();
@@ -85,7 +62,7 @@ fn a_shutdown_may_leave_the_process() {
         ask(&larch, "/ingester/shutdown?terminate=false");
         let again = larch.request("GET", "/ingester/shutdown", &[], "");
         assert_eq!((again.status, &*again.body), (503, "Ingester is stopping or already stopped.\n"));
-        assert_eq!(push(&larch, "too late"), 503);
+        assert_eq!(try_push_line(&larch, None, "too late").status, 503);
         let metric = |answer: &str| {
             let value = answer.lines().find(|line| line.starts_with("loki_ingester_chunks_stored_total{"));
             value.is_some_and(|line| line.ends_with(" 1"))

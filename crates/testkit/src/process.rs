@@ -27,8 +27,7 @@ pub struct ServerProcess {
 }
 
 impl ServerProcess {
-    /// Starts a command that serves HTTP and waits until it is ready. Its log format must be logfmt, the
-    /// default.
+    /// Starts a command that serves HTTP and waits until it listens. Its log format must be logfmt, the default.
     pub fn start(mut command: Command) -> Self {
         let mut child =
             command.stderr(Stdio::piped()).stdout(Stdio::null()).spawn().expect("start the binary");
@@ -39,6 +38,13 @@ impl ServerProcess {
         let line = running.wait_for_line("serving HTTP");
         let address = line.split(' ').find_map(|field| field.strip_prefix("address="));
         running.address = address.and_then(|text| text.parse().ok()).expect("the line contains the address");
+        running
+    }
+
+    /// Like [`ServerProcess::start`], and waits until `/ready` succeeds.
+    pub fn start_ready(command: Command) -> Self {
+        let running = Self::start(command);
+        running.get_until("/ready", |answer| answer.status == 200);
         running
     }
 

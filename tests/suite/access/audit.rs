@@ -245,9 +245,7 @@ fn an_outage_of_the_store_blocks_no_operation() {
     let start = || {
         let mut command = with_config(binary("larch"), folder.path(), &settings);
         command.arg(FLAGS[1]);
-        let larch = ServerProcess::start(command);
-        larch.get_until("/ready", |answer| answer.status == 200);
-        larch
+        ServerProcess::start_ready(command)
     };
     let larch = start();
     store.set_mode(StoreMode::Refuses);
@@ -302,8 +300,7 @@ fn processes_need_no_directory_of_their_own() {
         let settings = "common: {storage: {filesystem: {chunks_directory: store}}}";
         let mut command = with_config(binary("larch-compactor"), folder.path(), settings);
         command.arg(FLAGS[1]).env("TMPDIR", folder.path());
-        let larch = ServerProcess::start(command);
-        larch.get_until("/ready", |answer| answer.status == 200);
+        let larch = ServerProcess::start_ready(command);
         check(&call(&larch, ADMIN, "", "POST", "/log_level?log_level=info", ""), 200, "");
         larch
     };

@@ -1,13 +1,12 @@
 //! An OpenID Connect provider in the test process.
 
 use std::collections::BTreeMap;
-use std::io::{BufRead, BufReader, Read, Write};
-use std::net::{TcpListener, TcpStream};
 use std::sync::Arc;
 
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use larch_testkit::jwt::{SigningKey, changed};
+use larch_tests::fake_server::{Request, response, serve};
 use parking_lot::Mutex;
 use ring::digest::{SHA256, digest};
 
@@ -47,18 +46,15 @@ pub(super) struct Books {
 }
 
 impl Issuer {
-    #[expect(clippy::disallowed_methods, reason = "the thread ends with the test")]
     pub(super) fn start() -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
-        let url = format!("http://{}", listener.local_addr().expect("an address"));
-        let issuer = Self { url, books: Arc::new(Mutex::new(Books { keys: vec![KEY], ..Books::default() })) };
-        let server = issuer.clone();
-        std::thread::spawn(move || {
-            for stream in listener.incoming().flatten() {
-                server.serve(&stream);
-            }
+        let books = Arc::new(Mutex::new(Books { keys: vec![KEY], ..Books::default() }));
+        let shared = Arc::clone(&books);
+        let address = serve(move |request, client| {
+            let url = format!("http://{}", client.local_addr().expect("an address"));
+            let answer = Self { url, books: Arc::clone(&shared) }.answer(request);
+            answer.map(|(status, body)| response(status, &body.to_string())).unwrap_or_default()
         });
-        issuer
+        Self { url: format!("http://{address}"), books }
     }
 
     /// Starts a server that trusts this issuer. `oidc` continues that block, and `prefix` comes before all paths.
@@ -115,29 +111,9 @@ access:
         back
     }
 
-    fn serve(&self, mut stream: &TcpStream) -> Option<()> {
-        let mut reader = BufReader::new(stream);
-        let mut head = String::new();
-        while !head.ends_with("\r\n\r\n") {
-            reader.read_line(&mut head).ok().filter(|bytes| *bytes > 0)?;
-        }
-        let request = HttpResponse { head, ..HttpResponse::default() };
-        let mut body = vec![0; request.header("content-length").map_or(Ok(0), str::parse).ok()?];
-        reader.read_exact(&mut body).ok()?;
-
-        let path = request.head.split(' ').nth(1)?;
-        let (status, answer) =
-            self.answer(path, request.header("authorization"), &String::from_utf8_lossy(&body))?;
-        let text = answer.to_string();
-        write!(
-            stream,
-            "HTTP/1.1 {status} \r\nconnection: close\r\ncontent-length: {}\r\n\r\n{text}",
-            text.len()
-        )
-        .ok()
-    }
-
-    fn answer(&self, path: &str, authorization: Option<&str>, body: &str) -> Option<(u16, Value)> {
+    fn answer(&self, request: &Request) -> Option<(u16, Value)> {
+        let path = request.target.as_str();
+        let authorization = request.header("authorization");
         let mut books = self.books.lock();
         books.requests.push(path.to_owned());
         let url = |path: &str| format!("{}/{path}", self.url);
@@ -152,7 +128,9 @@ access:
                 (200, document)
             }
             "/keys" => (200, json!({"keys": books.keys.iter().map(|key| key.jwk()).collect::<Vec<_>>()})),
-            "/token" if authorization == Some(&client) => books.redeem(&form(body)),
+            "/token" if authorization == Some(&client) => {
+                books.redeem(&form(&String::from_utf8_lossy(&request.body)))
+            }
             "/me" if authorization == Some("Bearer opaque") && !books.user_info.is_null() => {
                 (200, books.user_info.clone())
             }

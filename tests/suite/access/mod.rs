@@ -69,9 +69,7 @@ fn start_in(folder: &Path, name: &str, settings: &str, flags: &[&str]) -> Server
     );
     let mut command = with_config(binary(name), folder, &settings);
     command.args(flags);
-    let larch = ServerProcess::start(command);
-    larch.get_until("/ready", |answer| answer.status == 200);
-    larch
+    ServerProcess::start_ready(command)
 }
 
 /// A cluster with access control. Its access file is `access.yaml` in its folder.

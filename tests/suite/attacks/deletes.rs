@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use larch_testkit::http::{DEADLINE, HttpResponse, open, with_query};
 use larch_testkit::process::ServerProcess;
-use larch_tests::{now, push_json};
+use larch_tests::{now, push_rows, push_streams};
 use serde_json::{Value, json};
 
 use super::{withstand, withstand_with};
@@ -18,12 +18,9 @@ const LARGE: [(&str, &str); 1] = [("x-scope-orgid", "large")];
 const SLOW: &str = r#"{app="a"} | line_format "{{range 990000}}{{end}}" |= "zz""#;
 
 /// Pushes the lines `n=0`, `n=1` and so on, with times of a minute ago.
-fn push_lines(larch: &ServerProcess, tenant: &str, app: &str, lines: i64) {
+fn push_numbered(larch: &ServerProcess, tenant: &str, app: &str, lines: i64) {
     let first = now().nanos() - 60_000_000_000;
-    let values: Vec<Value> = (0..lines).map(|n| json!([(first + n).to_string(), format!("n={n}")])).collect();
-    let pushed =
-        push_json(&mut larch.client(), Some(tenant), &[json!({"stream": {"app": app}, "values": values})]);
-    assert_eq!(pushed.expect("an answer").status, 204);
+    push_rows(larch, Some(tenant), &json!({"app": app}), (0..lines).map(|n| (first + n, format!("n={n}"))));
 }
 
 /// Pushes 1,500 streams, and returns a selector that is slow for them. Its regex has too many states for a table, in both
@@ -34,7 +31,7 @@ fn push_streams_for_a_slow_selector(larch: &ServerProcess, time: i64, regexes: u
     let row = [time.to_string(), "line".to_owned()];
     let streams: Vec<Value> =
         (0..1500).map(|n| json!({"stream": {"bits": value(n)}, "values": [row]})).collect();
-    assert_eq!(push_json(&mut larch.client(), Some("large"), &streams).expect("an answer").status, 204);
+    push_streams(larch, Some("large"), &streams);
     format!("{{{}}}", vec![r#"bits=~"[01]*0[01]{900}1[01]*""#; regexes].join(","))
 }
 
@@ -80,12 +77,12 @@ fn abandon(larch: &ServerProcess, path: &str, query: &str, count: usize) {
 #[test]
 fn slow_filter_in_the_compactor() {
     withstand("slow filter in the compactor", None, |larch, _| {
-        push_lines(larch, "large", "a", 5_000);
+        push_numbered(larch, "large", "a", 5_000);
         flush(larch, "large");
         assert_eq!(delete(larch, "large", SLOW).status, 204);
         larch.wait_for_line("Started processing delete request");
         // Requests of another tenant go on, and so do cheap ones of the same tenant.
-        push_lines(larch, "other", "a", 2);
+        push_numbered(larch, "other", "a", 2);
         flush(larch, "other");
         for tenant in ["other", "large"] {
             assert_eq!(delete(larch, tenant, r#"{app="a"} |~ "^n=1$""#).status, 204);
@@ -110,11 +107,7 @@ fn slow_selector_for_another_time() {
             with_query(DELETE, [("query", query.as_str()), ("start", "1000000000"), ("end", "1000003600")]);
         assert_eq!(larch.request("POST", &path, &LARGE, "").status, 204);
         for n in 0..10 {
-            let stream = json!({"stream": {"app": "a"}, "values": [[time.to_string(), n.to_string()]]});
-            assert_eq!(
-                push_json(&mut larch.client(), Some("large"), &[stream]).expect("an answer").status,
-                204
-            );
+            push_rows(larch, Some("large"), &json!({"app": "a"}), [(time, n.to_string())]);
             flush(larch, "large");
         }
         larch.wait_for_line("segments=10");
@@ -140,7 +133,7 @@ fn requests_that_are_only_slow_together() {
             let query = SLOW.replace("{{end}}", "{{end}}{{__line__}}").replace("zz", &format!("n={}", 9 + n));
             assert_eq!(delete(larch, "large", &query).status, 204);
         }
-        push_lines(larch, "large", "a", 10);
+        push_numbered(larch, "large", "a", 10);
         flush(larch, "large");
         wait_for_removal(larch, "large");
         let listed = larch.request("GET", DELETE, &LARGE, "").body;
@@ -153,9 +146,9 @@ fn requests_that_are_only_slow_together() {
 fn abandoned_queries_under_a_slow_filter() {
     let settings = "compactor: {retention_enabled: true, delete_request_cancel_period: 24h}";
     withstand_with("abandoned queries under a slow filter", settings, None, |larch, scale| {
-        push_lines(larch, "large", "stored", 5_000);
+        push_numbered(larch, "large", "stored", 5_000);
         flush(larch, "large");
-        push_lines(larch, "large", "recent", 5_000);
+        push_numbered(larch, "large", "recent", 5_000);
         assert_eq!(
             delete(larch, "large", &SLOW.replace(r#"app="a""#, r#"app=~".+""#).replace("|=", "!=")).status,
             204
@@ -169,7 +162,7 @@ fn abandoned_queries_under_a_slow_filter() {
 #[test]
 fn large_regexes_in_delete_requests() {
     withstand("large regexes in delete requests", None, |larch, scale| {
-        push_lines(larch, "large", "b", 10);
+        push_numbered(larch, "large", "b", 10);
         let invalid = delete(larch, "large", r#"{app="a"} |~ "(""#);
         assert!(invalid.status == 400 && invalid.body.contains("missing closing )"), "{invalid:?}");
         let mut refused = 0;
@@ -202,8 +195,8 @@ fn abandoned_queries_with_a_slow_selector() {
 #[test]
 fn a_broken_request_fails_only_queries_of_its_streams() {
     withstand_with("broken", "compactor: {retention_enabled: true}", None, |larch, _| {
-        push_lines(larch, "large", "api", 5);
-        push_lines(larch, "large", "batch", 1);
+        push_numbered(larch, "large", "api", 5);
+        push_numbered(larch, "large", "batch", 1);
         let broken =
             r#"{app="batch"} | logfmt | line_format `{{ repeat (int (print 999999 .n)) "x" }}` |= "xx""#;
         assert_eq!(delete(larch, "large", broken).status, 204);

@@ -82,9 +82,7 @@ fn withstand_with(
     let folder = tempfile::tempdir().expect("a folder");
     let start = || {
         let command = with_limits(with_config(binary("larch"), folder.path(), &settings), descriptors);
-        let larch = ServerProcess::start(command);
-        larch.get_until("/ready", |answer| answer.status == 200);
-        larch
+        ServerProcess::start_ready(command)
     };
     let mut larch = start();
     neighbor::store_alert(&larch);

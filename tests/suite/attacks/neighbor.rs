@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use larch_testkit::http::{Client, with_query};
 use larch_testkit::process::ServerProcess;
-use larch_tests::{now, push_json};
+use larch_tests::{now, push_json, push_rows};
 use serde_json::{Value, json};
 
 /// Pause between two requests, so that the neighbor causes no load itself.
@@ -54,11 +54,8 @@ pub(crate) fn store_alert(larch: &ServerProcess) {
 
 pub(crate) fn store_rows_to_delete(larch: &ServerProcess) {
     let first = now().nanos() - 60_000_000_000;
-    let rows: Vec<Value> =
-        (0..DELETES).map(|n| json!([(first + n as i64).to_string(), format!("<{n}>")])).collect();
-    let pushed =
-        push_json(&mut larch.client(), Some("small"), &[json!({"stream": {"app": "old"}, "values": rows})]);
-    assert_eq!(pushed.expect("an answer to a push").status, 204);
+    let rows = (0..DELETES).map(|n| (first + n as i64, format!("<{n}>")));
+    push_rows(larch, Some("small"), &json!({"app": "old"}), rows);
     assert_eq!(larch.request("POST", "/flush/tenant", &TENANT, "").status, 204);
 }
 

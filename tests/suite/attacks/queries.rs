@@ -5,7 +5,7 @@ use std::net::TcpStream;
 
 use larch_testkit::http::{Client, DEADLINE, HttpResponse, open, with_query};
 use larch_testkit::process::ServerProcess;
-use larch_tests::{Socket, TailEvent, now, push_json};
+use larch_tests::{Socket, TailEvent, now, push_lines, push_streams};
 use larch_types::Span;
 use serde_json::{Value, json};
 
@@ -19,24 +19,6 @@ const SLOW_QUERY: &str = r#"{app="a"} | line_format "{{range 999999}}{{end}}" |=
 /// Multiplying by this number gives bits without a pattern.
 const MIXER: u64 = 0x9e37_79b9_7f4a_7c15;
 
-fn push_lines(larch: &ServerProcess, lines: &[String]) {
-    push_lines_as(larch, "large", lines);
-}
-
-pub(crate) fn push_lines_as(larch: &ServerProcess, tenant: &str, lines: &[String]) {
-    let mut client = larch.client();
-    let end = now();
-    for (batch, lines) in lines.chunks(5_000).enumerate() {
-        let time = |number: usize| end.minus(Span::from_nanos((batch * 5_000 + number) as i64 * 1_000));
-        let row = |(number, line): (usize, &String)| json!([time(number).nanos().to_string(), line]);
-        let values: Vec<Value> = lines.iter().enumerate().map(row).collect();
-        let pushed =
-            push_json(&mut client, Some(tenant), &[json!({"stream": {"app": "a"}, "values": values})]);
-        let pushed = pushed.expect("an answer");
-        assert_eq!(pushed.status, 204, "{}", pushed.body);
-    }
-}
-
 fn run_query(larch: &ServerProcess, path: &str, query: &str) -> HttpResponse {
     let target = with_query(path, [("query", query), ("limit", "1000")]);
     Client::new(larch.address()).get(&target, &[("x-scope-orgid", "large")]).expect(query)
@@ -45,7 +27,7 @@ fn run_query(larch: &ServerProcess, path: &str, query: &str) -> HttpResponse {
 #[test]
 fn regexes_with_many_groups() {
     withstand("regexes with many groups", None, |larch, _| {
-        push_lines(larch, &[format!("text={}", "x".repeat(2_000))]);
+        push_lines(larch, Some("large"), [format!("text={}", "x".repeat(2_000))]);
         let groups = "(.?)".repeat(4_000);
         let named: String = (0..1_000).map(|n| format!("(?P<g{n}>.?)")).collect();
         let counted = |stages: &str| format!(r#"count_over_time({{app="a"}} {stages} [5m])"#);
@@ -68,7 +50,7 @@ fn long_nested_names() {
     withstand("long nested names", None, |larch, scale| {
         let members: Vec<String> = (0..9_000).map(|n| format!(r#""b{n}":{n}"#)).collect();
         let line = format!(r#"{{"{}":{{{}}}}}"#, "k".repeat(100_000), members.join(","));
-        push_lines(larch, &vec![line; scale.pick(2, 20)]);
+        push_lines(larch, Some("large"), vec![line; scale.pick(2, 20)]);
         for (path, query) in [
             ("/loki/api/v1/detected_fields", r#"{app="a"}"#),
             ("/loki/api/v1/detected_field/b1/values", r#"{app="a"}"#),
@@ -92,8 +74,7 @@ fn operators_that_copy_labels() {
             json!({"stream": labels, "values": [[now().minus(Span::from_secs(5)).nanos().to_string(), "line"]]})
         };
         let streams: Vec<Value> = (0..scale.pick(80, 490)).map(stream).collect();
-        let pushed = push_json(&mut larch.client(), Some("large"), &streams).expect("an answer");
-        assert_eq!(pushed.status, 204, "{}", pushed.body);
+        push_streams(larch, Some("large"), &streams);
         let range = r#"count_over_time({app="a"}[1h])"#;
         let with_copies = |inner: String| {
             let copies = "$1".repeat(500);
@@ -115,7 +96,7 @@ fn operators_that_copy_labels() {
 #[test]
 fn expensive_calls_in_templates() {
     withstand("expensive calls in templates", None, |larch, scale| {
-        push_lines(larch, &["line".to_owned()]);
+        push_lines(larch, Some("large"), ["line"]);
         let copies = scale.pick(30, 1_000);
         let renames: String = (0..copies).map(|n| format!(", a{}=a{n}", n + 1)).collect();
         let slices = "{{$b := slice $a 0}}".repeat(copies);
@@ -144,7 +125,7 @@ fn expensive_calls_in_templates() {
 #[test]
 fn abandoned_queries() {
     withstand("abandoned queries", None, |larch, scale| {
-        push_lines(larch, &(0..scale.pick(2_000, 50_000)).map(|n| format!("n={n}")).collect::<Vec<_>>());
+        push_lines(larch, Some("large"), (0..scale.pick(2_000, 50_000)).map(|n| format!("n={n}")));
         let queries = [
             r#"{app="a"} | line_format "{{repeat 4000000 \"a\"}}""#,
             r#"count_over_time({app="a"} | label_format x="{{repeat 4000000 \"a\"}}" | x=~"(a|b)*c" [5m])"#,
@@ -179,8 +160,8 @@ fn slow_queries() {
     withstand("slow queries", None, |larch, scale| {
         let lines: Vec<String> = (0..10_000).map(|n| format!("n={n}")).collect();
         let tenants: Vec<String> = (0..scale.pick(2, 8)).map(|number| format!("t{number}")).collect();
-        tenants.iter().for_each(|tenant| push_lines_as(larch, tenant, &lines));
-        push_lines_as(larch, "quiet", &lines[..1]);
+        tenants.iter().for_each(|tenant| push_lines(larch, Some(tenant), &lines));
+        push_lines(larch, Some("quiet"), &lines[..1]);
         let clients: Vec<TcpStream> = (0..4 * tenants.len())
             .map(|n| send_query(larch, &tenants[n % tenants.len()], SLOW_QUERY, n))
             .collect();
@@ -197,8 +178,8 @@ fn slow_queries() {
 #[test]
 fn slow_tails() {
     withstand("slow tails", None, |larch, scale| {
-        push_lines(larch, &(0..10_000).map(|n| format!("n={n}")).collect::<Vec<_>>());
-        push_lines_as(larch, "quiet", &["line".to_owned()]);
+        push_lines(larch, Some("large"), (0..10_000).map(|n| format!("n={n}")));
+        push_lines(larch, Some("quiet"), ["line"]);
         let tail = |tenant, query| {
             let target = with_query("/loki/api/v1/tail", [("query", query)]);
             Socket::open(larch.address(), &target, &[("x-scope-orgid", tenant)])
@@ -218,7 +199,7 @@ fn slow_tails() {
 #[test]
 fn large_regexes_in_a_selector() {
     withstand("large regexes in a selector", None, |larch, _| {
-        push_lines(larch, &["line".to_owned()]);
+        push_lines(larch, Some("large"), ["line"]);
         let selector = format!(r#"{{app="a"{}}}"#, r",app!~`\pL{100}`".repeat(900));
         for query in [format!(r#"{selector} |= "x""#), format!("count_over_time({selector}[5m])")] {
             let answer = run_query(larch, RANGE, &query);
@@ -240,8 +221,7 @@ fn slow_selectors() {
         let tenants: Vec<String> = (0..scale.pick(2, 4)).map(|number| format!("t{number}")).collect();
         for tenant in &tenants {
             for streams in streams.chunks(100) {
-                let pushed = push_json(&mut larch.client(), Some(tenant), streams).expect("an answer");
-                assert_eq!(pushed.status, 204, "{}", pushed.body);
+                push_streams(larch, Some(tenant), streams);
             }
         }
         let query = r#"{bits=~"[01]*1[01]{900}[01]*0[01]{900}[2-9]"}"#;
@@ -259,7 +239,7 @@ fn slow_selectors() {
 fn many_selectors() {
     withstand("many selectors", None, |larch, scale| {
         let line = |n: u64| format!("n={}", format!("{:x}", n.wrapping_mul(MIXER)).repeat(30));
-        push_lines(larch, &(0..scale.pick(20_000, 80_000) as u64).map(line).collect::<Vec<_>>());
+        push_lines(larch, Some("large"), (0..scale.pick(20_000, 80_000) as u64).map(line));
         let part = |n: usize| format!(r#"sum(count_over_time({{app="a", x!="{n}"}} |= "n" [5m]))"#);
         let query = (0..500).map(part).collect::<Vec<_>>().join("+");
         let client = send_query(larch, "large", &query, 0);
@@ -276,7 +256,7 @@ fn many_detected_fields() {
     withstand("many detected fields", None, |larch, scale| {
         let members: Vec<String> = (0..50).map(|n| format!(r#""b{n}":1"#)).collect();
         let line = |n: usize| format!(r#"{{"{n}{}":{{{}}}}}"#, "k".repeat(20_000), members.join(","));
-        push_lines(larch, &(0..scale.pick(80, 1_000)).map(line).collect::<Vec<_>>());
+        push_lines(larch, Some("large"), (0..scale.pick(80, 1_000)).map(line));
         let parameters = [("query", r#"{app="a"}"#), ("limit", "1000000"), ("line_limit", "1000")];
         let target = with_query("/loki/api/v1/detected_fields", parameters);
         let answer = larch.request("GET", &target, &[("x-scope-orgid", "large")], "");
@@ -307,7 +287,7 @@ fn value(metrics: &HttpResponse, name: &str) -> f64 {
 fn too_many_series() {
     withstand("too many series", None, |larch, scale| {
         let line = |n: usize| format!(r#"{{"request":"{n}","user":{{"id":{},"name":"someone"}}}}"#, n * 7);
-        push_lines(larch, &(0..scale.pick(20_000, 2_000_000)).map(line).collect::<Vec<_>>());
+        push_lines(larch, Some("large"), (0..scale.pick(20_000, 2_000_000)).map(line));
         for query in
             [r#"count_over_time({app="a"} | json [6h])"#, r#"sum by (request) (rate({app="a"} | json [6h]))"#]
         {

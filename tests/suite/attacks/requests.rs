@@ -5,8 +5,9 @@ use std::net::TcpStream;
 
 use larch_testkit::http::{DEADLINE, HttpResponse, open, percent_encode};
 use larch_testkit::process::ServerProcess;
+use larch_tests::push_lines;
 
-use super::queries::{push_lines_as, wait_for_work};
+use super::queries::wait_for_work;
 use super::withstand;
 
 const FORM: &str = "application/x-www-form-urlencoded";
@@ -58,7 +59,7 @@ fn slow_parsing() {
 #[test]
 fn selectors_in_every_piece() {
     withstand("selectors in every piece", None, |larch, scale| {
-        push_lines_as(larch, "large", &["line".to_owned()]);
+        push_lines(larch, Some("large"), ["line"]);
         let selector = |n: usize| percent_encode(&format!(r#"{{n="{n}"{}}}"#, r#",a="b""#.repeat(10_000)));
         let selectors: String = (0..scale.pick(6, 50)).map(|n| format!("&match[]={}", selector(n))).collect();
         let answer = post(larch, "/loki/api/v1/series", &format!("since=720h{selectors}"));

@@ -1,8 +1,8 @@
 //! Rule groups that take much memory or time to read, to check or to evaluate.
 
 use larch_testkit::http::HttpResponse;
-use larch_testkit::process::{ServerProcess, with_config};
-use larch_tests::binary;
+use larch_testkit::process::ServerProcess;
+use larch_tests::start_larch;
 use serde_json::Value;
 
 use super::{SETTINGS, neighbor, withstand};
@@ -102,11 +102,7 @@ fn large_groups() {
 #[test]
 fn a_group_that_runs_during_crashes_is_disabled() {
     let folder = tempfile::tempdir().expect("a folder");
-    let start = || {
-        let larch = ServerProcess::start(with_config(binary("larch"), folder.path(), SETTINGS));
-        larch.get_until("/ready", |answer| answer.status == 200);
-        larch
-    };
+    let start = || start_larch(folder.path(), SETTINGS);
     let is_marked = || {
         let files =
             std::fs::read_dir(folder.path().join("data/rules-temp/.crashes")).into_iter().flatten().flatten();

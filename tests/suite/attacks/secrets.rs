@@ -1,7 +1,6 @@
 //! Looks for passwords and tokens in pages, logs and messages about the configuration.
 
-use larch_testkit::process::{ServerProcess, with_config};
-use larch_tests::binary;
+use larch_tests::{binary, start_larch};
 
 /// Nothing listens on port 1, so the log gets errors about both.
 const SETTINGS: &str = "
@@ -19,8 +18,7 @@ limits_config:
 #[test]
 fn tokens_in_urls_are_not_shown() {
     let folder = tempfile::tempdir().expect("a folder");
-    let mut larch = ServerProcess::start(with_config(binary("larch"), folder.path(), SETTINGS));
-    larch.get_until("/ready", |answer| answer.status == 200);
+    let mut larch = start_larch(folder.path(), SETTINGS);
     let group = "{name: g, interval: 1s, rules: [{alert: A, expr: vector(1)}]}";
     assert_eq!(larch.request("POST", "/loki/api/v1/rules/n", &[], group).status, 202);
     for text in ["cannot send alerts", "cannot write samples"] {

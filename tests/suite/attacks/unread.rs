@@ -5,9 +5,7 @@ use std::net::TcpStream;
 
 use larch_testkit::http::{DEADLINE, open, with_query};
 use larch_testkit::process::ServerProcess;
-use larch_tests::{Socket, now, push_json};
-use larch_types::Span;
-use serde_json::{Value, json};
+use larch_tests::{Socket, push_lines};
 
 use super::withstand;
 
@@ -17,7 +15,7 @@ const ROWS: usize = 5_000;
 #[test]
 fn unread_responses() {
     withstand("unread responses", None, |larch, scale| {
-        push_rows(larch, "large", ROWS, 10);
+        push_lines(larch, Some("large"), vec!["x".repeat(10); ROWS]);
         // Responses of 250 MB, all at once. Each exceeds the limit of a single query.
         let mut unread: Vec<TcpStream> =
             (0..scale.pick(2, 40)).map(|number| send_query(larch, "large", number, 50_000)).collect();
@@ -38,8 +36,8 @@ fn unread_responses() {
 #[test]
 fn many_unread_responses() {
     withstand("many unread responses", None, |larch, _| {
-        push_rows(larch, "large", ROWS, 10);
-        push_rows(larch, "quiet", ROWS, 10);
+        push_lines(larch, Some("large"), vec!["x".repeat(10); ROWS]);
+        push_lines(larch, Some("quiet"), vec!["x".repeat(10); ROWS]);
         let queries = (0..30).map(|number| send_query(larch, "large", number, 2_600));
         let unread: Vec<TcpStream> = queries.take_while(is_successful).collect();
         assert!((10..30).contains(&unread.len()), "{} queries succeeded", unread.len());
@@ -82,21 +80,9 @@ fn unread_tails() {
         }
         for _ in 0..batches {
             for tenant in 0..tenants {
-                push_rows(larch, &format!("t{tenant}"), 100, 10_000);
+                push_lines(larch, Some(&format!("t{tenant}")), vec!["x".repeat(10_000); 100]);
             }
         }
         drop(tails);
     });
-}
-
-fn push_rows(larch: &ServerProcess, tenant: &str, rows: usize, bytes: usize) {
-    let end = now();
-    let row = |number: usize| {
-        let time = end.minus(Span::from_nanos(number as i64 * 1_000));
-        json!([time.nanos().to_string(), "x".repeat(bytes)])
-    };
-    let values: Vec<Value> = (0..rows).map(row).collect();
-    let stream = json!({"stream": {"app": "a"}, "values": values});
-    let pushed = push_json(&mut larch.client(), Some(tenant), &[stream]).expect("an answer");
-    assert_eq!(pushed.status, 204, "{}", pushed.body);
 }

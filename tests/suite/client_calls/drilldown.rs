@@ -1,10 +1,10 @@
 //! The Logs Drilldown app: service list, labels, fields and patterns.
 
-use larch_tests::now;
+use larch_tests::{json_stream, now};
 use larch_types::Timestamp;
 use serde_json::json;
 
-use super::{SETTINGS, TestServer, before, stream};
+use super::{SETTINGS, TestServer, before};
 
 const HEADERS: [(&str, &str); 2] =
     [("X-Query-Tags", "Source=grafana-lokiexplore-app"), ("Accept-Encoding", "gzip")];
@@ -29,8 +29,8 @@ fn with_rows(settings: &str) -> (TestServer, String, String) {
     let object =
         rows(&|n| json!({"msg": format!("paid {n} in full"), "status": 200, "user": {"id": n}}).to_string());
     server.push(&[
-        stream(&json!({"app": "shop", "pod": "shop-1"}), &text),
-        stream(&json!({"app": "pay", "pod": "pay-1"}), &object),
+        json_stream(&json!({"app": "shop", "pod": "shop-1"}), text),
+        json_stream(&json!({"app": "pay", "pod": "pay-1"}), object),
     ]);
     (server, iso(before(now, 3600)), iso(before(now, 0)))
 }

@@ -1,10 +1,10 @@
 //! Grafana's Loki data source: requests of its health check, Explore, dashboards and live view.
 
-use larch_tests::{Socket, now};
+use larch_tests::{Socket, json_stream, now};
 use larch_types::Timestamp;
 use serde_json::{Value, json};
 
-use super::{SETTINGS, TestServer, before, stream, text_of};
+use super::{SETTINGS, TestServer, before, text_of};
 
 /// Headers that Grafana's backend adds to every query.
 const HEADERS: [(&str, &str); 4] = [
@@ -28,9 +28,9 @@ fn with_rows() -> (TestServer, Timestamp) {
     let tied: Vec<(i64, String)> = (0..5).map(|n| row(5, &format!("level=warn tied={n}"))).collect();
     let labels = json!({"app": "shop", "env": "prod"});
     server.push(&[
-        stream(&labels, &rows),
-        stream(&labels, &tied),
-        stream(&json!({"app": "pay", "env": "dev"}), &[row(30, r#"{"status":500,"path":"/pay"}"#)]),
+        json_stream(&labels, rows),
+        json_stream(&labels, tied),
+        json_stream(&json!({"app": "pay", "env": "dev"}), [row(30, r#"{"status":500,"path":"/pay"}"#)]),
         json!({"stream": {"app": "pay", "env": "dev"}, "values": [
             [before(now, 20).to_string(), "with metadata", {"trace_id": "4bf92f35"}],
         ]}),
@@ -225,7 +225,7 @@ fn live_view() {
     let want = json!([[before(now, 20).to_string(), "with metadata", metadata]]);
     assert_eq!(before_it[1]["values"], want);
     let time = before(now, 0);
-    server.push(&[stream(&json!({"app": "pay", "env": "dev"}), &[(time, "live <now>".to_owned())])]);
+    server.push(&[json_stream(&json!({"app": "pay", "env": "dev"}), [(time, "live <now>".to_owned())])]);
     let frame = socket.next_frame();
     assert_eq!(frame["encodingFlags"], json!(["categorize-labels"]), "{frame}");
     assert!(frame.get("dropped_entries").is_none(), "{frame}");

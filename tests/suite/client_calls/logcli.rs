@@ -1,10 +1,10 @@
 //! logcli, command by command.
 
-use larch_tests::{Socket, now};
+use larch_tests::{Socket, json_stream, now};
 use larch_types::Timestamp;
 use serde_json::{Value, json};
 
-use super::{SETTINGS, TestServer, before, stream};
+use super::{SETTINGS, TestServer, before};
 
 const HEADERS: [(&str, &str); 3] = [
     ("User-Agent", "loki-logcli/3.7.0 (branch=main; revision=a1b2c3d)"),
@@ -28,7 +28,7 @@ fn with_rows() -> (TestServer, Timestamp, Vec<String>) {
         let row = |n: i64| (before(now, 1000) + n / 7, format!("n={n} app={app}"));
         let rows: Vec<(i64, String)> = (0..100).map(row).collect();
         lines.extend(rows.iter().map(|(time, line)| format!("{time} {line}")));
-        streams.push(stream(&json!({"app": app}), &rows));
+        streams.push(json_stream(&json!({"app": app}), rows));
     }
     server.push(&streams);
     lines.sort();
@@ -200,7 +200,7 @@ fn query_tail() {
     let mut socket = Socket::open(server.larch.address(), &target, &HEADERS);
     let lines: Vec<Value> = socket.rows(3).iter().map(|row| row["values"][0][1].clone()).collect();
     assert_eq!(lines, ["n=97 app=shop", "n=98 app=shop", "n=99 app=shop"], "the last ones, ascending");
-    server.push(&[stream(&json!({"app": "shop"}), &[(before(now, 0), "now".to_owned())])]);
+    server.push(&[json_stream(&json!({"app": "shop"}), [(before(now, 0), "now".to_owned())])]);
     assert_eq!(socket.rows(1)[0]["values"][0][1], "now");
     socket.close();
     server.stop();

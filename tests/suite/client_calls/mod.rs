@@ -10,10 +10,10 @@ mod shippers;
 mod tail;
 
 use larch_testkit::http::{HttpResponse, with_query};
-use larch_testkit::process::{ServerProcess, with_config};
-use larch_tests::{binary, gunzip, push_json};
+use larch_testkit::process::ServerProcess;
+use larch_tests::{gunzip, push_streams, start_larch};
 use larch_types::Timestamp;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 const SETTINGS: &str = "
 auth_enabled: false
@@ -33,8 +33,7 @@ struct TestServer {
 impl TestServer {
     fn start(settings: &str, headers: &[(&'static str, &'static str)]) -> Self {
         let folder = tempfile::tempdir().expect("a folder");
-        let larch = ServerProcess::start(with_config(binary("larch"), folder.path(), settings));
-        larch.get_until("/ready", |answer| answer.status == 200);
+        let larch = start_larch(folder.path(), settings);
         Self { _folder: folder, larch, headers: headers.to_vec() }
     }
 
@@ -58,10 +57,8 @@ impl TestServer {
         self.json(path, parameters)["data"]["result"].take()
     }
 
-    /// Pushes streams, each with `stream` and `values`.
     fn push(&self, streams: &[Value]) {
-        let answer = push_json(&mut self.larch.client(), None, streams).expect("an answer");
-        assert_eq!(answer.status, 204, "{}", answer.body);
+        push_streams(&self.larch, None, streams);
     }
 
     fn stop(self) {
@@ -79,10 +76,4 @@ fn text_of(answer: &HttpResponse) -> String {
 /// Returns the time some seconds earlier, in nanoseconds.
 fn before(time: Timestamp, seconds: i64) -> i64 {
     time.nanos() - seconds * 1_000_000_000
-}
-
-/// Builds a stream from timestamps and lines.
-fn stream(labels: &Value, rows: &[(i64, String)]) -> Value {
-    let values: Vec<Value> = rows.iter().map(|(time, line)| json!([time.to_string(), line])).collect();
-    json!({"stream": labels, "values": values})
 }

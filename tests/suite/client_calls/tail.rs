@@ -1,18 +1,18 @@
 //! Live tail: order of lines, reasons for closing, and errors.
 
 use larch_testkit::http::with_query;
-use larch_tests::{Socket, TailEvent, now};
+use larch_tests::{Socket, TailEvent, json_stream, now};
 use larch_types::Timestamp;
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
-use super::{SETTINGS, TestServer, before, stream};
+use super::{SETTINGS, TestServer, before};
 
 const TAIL: &str = "/loki/api/v1/tail";
 const APP: &str = r#"{app="a"}"#;
 
 fn row(time: Timestamp, seconds: i64, line: &str) -> Value {
-    stream(&json!({"app": "a"}), &[(before(time, seconds), line.to_owned())])
+    json_stream(&json!({"app": "a"}), [(before(time, seconds), line.to_owned())])
 }
 
 fn open(server: &TestServer, parameters: &[(&str, &str)]) -> Socket {

@@ -1,25 +1,17 @@
 //! Pages of rows, and the neighbours of a row.
 
+use larch_tests::{flush_all, json_stream, push_streams};
+
 use super::*;
 
 const ROWS: &str = "/larch/api/v1/rows";
 const CONTEXT: &str = "/larch/api/v1/context";
 
 impl TestServer {
-    /// Pushes lines with their times in seconds from now.
+    /// Sends one push. Times are seconds from now.
     fn push_lines(&self, tenant: &str, app: &str, lines: &[(i64, String)]) {
-        let value = |(second, line): &(i64, String)| {
-            json!([(self.now.nanos() + second * 1_000_000_000).to_string(), line])
-        };
-        let streams =
-            [json!({"stream": {"app": app}, "values": lines.iter().map(value).collect::<Vec<_>>()})];
-        let answer = push_json(&mut self.larch.client(), Some(tenant), &streams).expect("an answer");
-        assert_eq!(answer.status, 204, "{}", answer.body);
-    }
-
-    fn flush_all(&self) {
-        let flushed = self.larch.request("POST", "/flush/all", &[], "");
-        assert!(flushed.status < 300, "{flushed:?}");
+        let rows = lines.iter().map(|(second, line)| (self.now.nanos() + second * 1_000_000_000, line));
+        push_streams(&self.larch, Some(tenant), &[json_stream(&json!({"app": app}), rows)]);
     }
 
     fn data(&self, tenant: &str, target: &str) -> Value {
@@ -94,7 +86,7 @@ fn pages_through_one_timestamp_across_retries_flushes_and_restarts() {
         rows.extend_from_slice(list(&page["rows"]));
         cursor = page["next"].as_str().expect("a cursor").to_owned();
         match number {
-            0 => server.flush_all(),
+            0 => flush_all(&server.larch),
             // A retry of rows on both sides of the cursor.
             1 => server.push_lines("acme", "burst", &lines[9000..11_000]),
             2 => {
@@ -129,7 +121,7 @@ limits_config: {{split_queries_by_interval: 1m, tsdb_max_bytes_per_shard: 100B}}
         });
         server.push_lines(tenant, app, &lines.collect::<Vec<_>>());
     }
-    server.flush_all();
+    flush_all(&server.larch);
     let selector = r#"query={app=~".+"}"#;
     let all = server.read_pages("a|b", &format!("{selector}&direction=forward"), "");
     assert_eq!(all.len(), 72);
@@ -187,7 +179,7 @@ fn context_has_the_neighbours_in_the_stream() {
             texts(list(&read("streams=all&before=3")["before"]), "line"),
             ["line 199", "line 3", "line 4"]
         );
-        server.flush_all();
+        flush_all(&server.larch);
     }
     server.larch.stop();
 }

@@ -1,5 +1,7 @@
 //! Fields and their top values.
 
+use larch_tests::{flush_all, push_streams};
+
 use super::*;
 
 const PATH: &str = "/larch/api/v1/fields";
@@ -47,12 +49,11 @@ fn check_answers(server: &TestServer) {
 fn counts_fresh_rows_stored_rows_and_copies_alike() {
     let server = TestServer::start(SETTINGS);
     check_answers(&server);
-    let flushed = server.larch.request("POST", "/flush/all", &[], "");
-    assert!(flushed.status < 300, "{flushed:?}");
+    flush_all(&server.larch);
     check_answers(&server);
     let copies = time_marks_resolved(&streams().to_string(), server.now);
     let copies: Vec<Value> = serde_json::from_str(&copies).expect(&copies);
-    assert_eq!(push_json(&mut server.larch.client(), Some("acme"), &copies).expect("an answer").status, 204);
+    push_streams(&server.larch, Some("acme"), &copies);
     check_answers(&server);
     server.larch.stop();
 }

@@ -1,6 +1,7 @@
 //! A query that exceeds its memory limit fails with a message and does not affect other queries.
 
 use larch_testkit::http::{Client, with_query};
+use larch_tests::push_streams;
 
 use super::*;
 
@@ -17,8 +18,7 @@ fn large_queries_do_not_affect_others() {
     };
     let large: Vec<Value> = (1..300).map(row).collect();
     let streams = [json!({"stream": {"app": "large"}, "values": large})];
-    let answer = push_json(&mut server.larch.client(), Some("acme"), &streams).expect("an answer");
-    assert_eq!(answer.status, 204, "{}", answer.body);
+    push_streams(&server.larch, Some("acme"), &streams);
     let too_much = "the query needs more memory than a single query may use (limit: 16KB); ";
     let rows = r#"{"status":"success","data":{"resultType":"streams","result":[{"stream":{"app":"shop","#;
     let counted = r#"{"status":"success","data":{"resultType":"matrix","result":[{"metric":{},"values":[["#;

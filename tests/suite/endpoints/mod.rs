@@ -15,7 +15,7 @@ mod tenants;
 
 use larch_testkit::http::HttpResponse;
 use larch_testkit::process::{ServerProcess, with_config};
-use larch_tests::{binary, now, push_json, time_marks_resolved};
+use larch_tests::{binary, now, push_json, push_streams, start_larch, time_marks_resolved};
 use larch_types::Timestamp;
 use serde_json::{Value, json};
 
@@ -83,14 +83,12 @@ impl TestServer {
     /// Starts a server with lines of two apps for the tenant `acme`.
     fn start(settings: &str) -> Self {
         let folder = tempfile::tempdir().expect("a folder");
-        let larch = ServerProcess::start(with_config(binary("larch"), folder.path(), settings));
-        larch.get_until("/ready", |answer| answer.status == 200);
+        let larch = start_larch(folder.path(), settings);
         // Rounds to even minutes, so that query steps match the test cases.
         let now = Timestamp::from_secs(now().nanos() / 120_000_000_000 * 120);
         let streams = time_marks_resolved(&streams().to_string(), now);
         let streams: Vec<Value> = serde_json::from_str(&streams).expect(&streams);
-        let answer = push_json(&mut larch.client(), Some("acme"), &streams).expect("an answer");
-        assert_eq!(answer.status, 204, "{}", answer.body);
+        push_streams(&larch, Some("acme"), &streams);
         Self { _folder: folder, larch, now }
     }
 

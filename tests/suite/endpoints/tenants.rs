@@ -1,5 +1,7 @@
 //! Queries for several tenants.
 
+use larch_tests::push_streams;
+
 use super::*;
 
 const BOTH: &[(&str, &str)] = &[("x-scope-orgid", "globex|acme|acme")];
@@ -11,8 +13,7 @@ fn several_tenants() {
         [(server.now.nanos() - 100_000_000_000).to_string(), "level=warn order=7"],
     ]}]);
     let theirs: Vec<Value> = serde_json::from_value(theirs).expect("a stream");
-    let answer = push_json(&mut server.larch.client(), Some("globex"), &theirs).expect("an answer");
-    assert_eq!(answer.status, 204, "{}", answer.body);
+    push_streams(&server.larch, Some("globex"), &theirs);
     let all = |cases: &[(&str, &str)]| {
         for (target, body) in cases {
             let target = format!("/loki/api/v1/{target}");

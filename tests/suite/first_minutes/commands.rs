@@ -5,6 +5,7 @@
 use std::os::unix::fs::PermissionsExt;
 use std::process::{Command, Stdio};
 
+use larch_tests::push_streams;
 use regex::Regex;
 
 use super::*;
@@ -90,18 +91,12 @@ fn shell(folder: &Path, script: &str) -> Command {
     command
 }
 
-fn start(command: Command) -> ServerProcess {
-    let larch = ServerProcess::start(command);
-    larch.get_until("/ready", |answer| answer.status == 200);
-    larch
-}
-
 /// The error is the output of the command.
 fn run(folder: &Path, script: &str) -> Result<(), String> {
     if script.starts_with("larch -config") && !script.contains("-verify-config") {
         let mut command = shell(folder, &format!("exec {script}"));
         command.env("LARCH__COMMON__PATH_PREFIX", "second");
-        start(command).stop();
+        ServerProcess::start_ready(command).stop();
         return Ok(());
     }
     let output = shell(folder, script).output().expect("bash starts");
@@ -132,9 +127,9 @@ fn documented_commands_work() {
     for name in ["app.log", "app.log.1.gz", "api.log"] {
         std::fs::write(folder.join(name), r#"{"level":"ERROR"}"#).expect("a file");
     }
-    let larch = start(shell(folder, "exec larch -config.file=larch.yaml"));
+    let larch = ServerProcess::start_ready(shell(folder, "exec larch -config.file=larch.yaml"));
     let stream = json!({"stream": {"app": "shop"}, "values": [[now().nanos().to_string(), "first"]]});
-    assert_eq!(push_json(&mut larch.client(), None, &[stream]).expect("an answer").status, 204);
+    push_streams(&larch, None, &[stream]);
     // The tests need no more than Rust, so these programs are optional.
     let has_curl = run(folder, "curl --url-query a=b --version && jq --version").is_ok();
     let address = Regex::new(r"[\w-]+:3100|\bURL\b").expect("a pattern");
@@ -170,7 +165,7 @@ fn the_readme_lets_others_in() {
     let folder = tempfile::tempdir().expect("a folder");
     let folder = folder.path();
     let serve = |command: &str| {
-        start(shell(
+        ServerProcess::start_ready(shell(
             folder,
             &format!("exec {command} -server.http-listen-port=0 -ingester.wal.disk-full-threshold=0"),
         ))
@@ -178,7 +173,7 @@ fn the_readme_lets_others_in() {
     let mut larch = serve("larch");
     let stream =
         json!({"stream": {"app": "shop"}, "values": [[now().nanos().to_string(), "order 17 accepted"]]});
-    assert_eq!(push_json(&mut larch.client(), None, &[stream]).expect("an answer").status, 204);
+    push_streams(&larch, None, &[stream]);
 
     let mut last_output = String::new();
     for command in commands_of(section) {

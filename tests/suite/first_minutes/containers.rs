@@ -1,6 +1,7 @@
 //! Runs Loki's files that name no `path_prefix`. A new working directory stands for a new container.
 
 use larch_testkit::process::with_config;
+use larch_tests::push_rows;
 
 use super::*;
 
@@ -25,20 +26,6 @@ fn command(container: &Path, volume: &Path, settings: &str) -> std::process::Com
     command
 }
 
-fn start(command: std::process::Command) -> ServerProcess {
-    let larch = ServerProcess::start(command);
-    larch.get_until("/ready", |answer| answer.status == 200);
-    larch
-}
-
-/// Returns the time of the line.
-fn push(larch: &ServerProcess) -> String {
-    let time = now().nanos().to_string();
-    let stream = json!({"stream": {"app": "shop"}, "values": [[time, LINE]]});
-    assert_eq!(push_json(&mut larch.client(), None, &[stream]).expect("an answer").status, 204);
-    time
-}
-
 fn folder() -> tempfile::TempDir {
     tempfile::tempdir().expect("a folder")
 }
@@ -48,13 +35,14 @@ fn a_killed_container_leaves_its_lines_on_the_volume() {
     for (settings, log) in STORES {
         let volume = folder();
         let old = folder();
-        let larch = start(command(old.path(), volume.path(), settings));
-        let time = push(&larch);
+        let larch = ServerProcess::start_ready(command(old.path(), volume.path(), settings));
+        let time = now().nanos();
+        push_rows(&larch, None, &json!({"app": "shop"}), [(time, LINE)]);
         larch.kill();
 
         let new = folder();
-        let larch = start(command(new.path(), volume.path(), settings));
-        check_line(&larch, &time);
+        let larch = ServerProcess::start_ready(command(new.path(), volume.path(), settings));
+        check_line(&larch, &time.to_string());
         assert!(volume.path().join(log).is_dir(), "{settings}");
         assert_eq!(std::fs::read_dir(new.path()).expect("the folder").count(), 1, "only the configuration");
         larch.stop();
@@ -68,18 +56,19 @@ fn a_log_in_the_working_directory_stays_in_use_and_a_stop_uploads_it() {
     let old = folder();
     let mut earlier = command(old.path(), volume.path(), settings);
     earlier.arg("-ingester.wal.dir=wal");
-    let larch = start(earlier);
-    let time = push(&larch);
+    let larch = ServerProcess::start_ready(earlier);
+    let time = now().nanos();
+    push_rows(&larch, None, &json!({"app": "shop"}), [(time, LINE)]);
     assert!(!larch.log.concat().contains("ingester.wal.dir"), "{:#?}", larch.log);
     larch.kill();
 
-    let larch = start(command(old.path(), volume.path(), settings));
-    check_line(&larch, &time);
+    let larch = ServerProcess::start_ready(command(old.path(), volume.path(), settings));
+    check_line(&larch, &time.to_string());
     let log = larch.stop().1.concat();
 
     let new = folder();
-    let larch = start(command(new.path(), volume.path(), settings));
-    check_line(&larch, &time);
+    let larch = ServerProcess::start_ready(command(new.path(), volume.path(), settings));
+    check_line(&larch, &time.to_string());
     larch.stop();
     assert!(log.contains("ingester.wal.dir: is not set"), "{log}");
 }

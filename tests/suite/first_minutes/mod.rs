@@ -31,9 +31,7 @@ fn readme_commands_work() {
         // Use a free port and ignore a full disk. All other settings are the defaults.
         command.current_dir(folder.path()).env_clear();
         command.args(["-server.http-listen-port=0", "-ingester.wal.disk-full-threshold=0"]);
-        let larch = ServerProcess::start(command);
-        larch.get_until("/ready", |answer| answer.status == 200);
-        larch
+        ServerProcess::start_ready(command)
     };
     let time = now().nanos().to_string();
 

@@ -10,8 +10,8 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use larch_testkit::http::{HttpResponse, open, read_response, with_query};
-use larch_testkit::process::{ServerProcess, with_config};
-use larch_tests::{binary, now, push_json};
+use larch_testkit::process::ServerProcess;
+use larch_tests::{now, push_json, start_larch};
 use serde_json::{Value, json};
 
 /// Default limits for tenants. Limits of the process are set as an operator would set them, with short timeouts so that
@@ -56,8 +56,7 @@ struct Trial {
 #[test]
 fn garbage_is_refused_and_leaves_no_trace() {
     let folder = tempfile::tempdir().expect("a folder");
-    let larch = ServerProcess::start(with_config(binary("larch"), folder.path(), SETTINGS));
-    larch.get_until("/ready", |answer| answer.status == 200);
+    let larch = start_larch(folder.path(), SETTINGS);
     let mut trial = Trial { larch, problems: Vec::new(), requests: 0, peak: 0, raised: Vec::new() };
     check_alive(&trial.larch, "before");
 

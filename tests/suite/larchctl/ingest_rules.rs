@@ -5,7 +5,7 @@ use std::path::Path;
 
 use expect_test::expect;
 use larch_testkit::http::with_query;
-use larch_tests::{PUSH, call_grpc, push_protobuf, push_request, snappy_literals};
+use larch_tests::{PUSH, call_grpc, flush_all, push_protobuf, push_request, snappy_literals};
 use regex::Regex;
 
 use super::*;
@@ -170,7 +170,7 @@ fn planted_secrets_reach_no_file_log_or_answer() {
     let start = || {
         let mut command = with_config(binary("larch"), folder.path(), SETTINGS);
         command.arg("-log.level=debug");
-        boot(command)
+        ServerProcess::start_ready(command)
     };
     write("overrides: {}");
     let mut larch = start();
@@ -192,7 +192,7 @@ fn planted_secrets_reach_no_file_log_or_answer() {
     push_invalid(&larch, grpc);
     assert!(search_files(&data), "the write-ahead log was searched");
     assert_eq!(search_answers(&larch), 8);
-    assert_eq!(larch.request("POST", "/flush/all", &[], "").status, 204);
+    flush_all(&larch);
     let log = larch.stop().1.join("\n");
     assert!(log.contains("write operation failed") && log.contains("push request stream"), "{log}");
     assert_clean("the log", log.as_bytes());

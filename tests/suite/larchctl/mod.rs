@@ -21,7 +21,7 @@ use std::net::SocketAddr;
 use std::process::{Command, Stdio};
 
 use larch_testkit::process::{ServerProcess, with_config};
-use larch_tests::{binary, push_json};
+use larch_tests::{binary, flush_all, push_json, push_rows, start_larch};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -62,7 +62,7 @@ ingester: {{wal: {{disk_full_threshold: 0}}}}
 limits_config: {{reject_old_samples: false, ingestion_rate_mb: 1000, ingestion_burst_size_mb: 1000, {limits}}}
 {settings}"
         );
-        Self { process: boot(with_config(binary("larch"), folder.path(), &settings)), folder }
+        Self { process: start_larch(folder.path(), &settings), folder }
     }
 
     fn address(&self) -> SocketAddr {
@@ -71,18 +71,11 @@ limits_config: {{reject_old_samples: false, ingestion_rate_mb: 1000, ingestion_b
 
     /// Pushes lines with their times in nanoseconds.
     fn push(&self, labels: Value, lines: impl IntoIterator<Item = (i64, String)>) {
-        let values: Vec<Value> =
-            lines.into_iter().map(|(time, line)| json!([time.to_string(), line])).collect();
-        for values in values.chunks(5000) {
-            let answer =
-                push_json(&mut self.process.client(), None, &[json!({"stream": labels, "values": values})]);
-            let answer = answer.expect("an answer");
-            assert_eq!(answer.status, 204, "{}", answer.body);
-        }
+        push_rows(&self.process, None, &labels, lines);
     }
 
     fn flush(&self) {
-        assert_eq!(self.process.request("POST", "/flush/all", &[], "").status, 204);
+        flush_all(&self.process);
     }
 
     /// A command for this server that runs in its folder.
@@ -110,12 +103,6 @@ impl Outcome {
         let stderr = String::from_iter(self.stderr.lines().map(|line| format!("stderr: {line}\n")));
         format!("{}{stderr}exit {}\n", self.stdout, self.code.unwrap_or(-1))
     }
-}
-
-fn boot(command: Command) -> ServerProcess {
-    let process = ServerProcess::start(command);
-    process.get_until("/ready", |answer| answer.status == 200);
-    process
 }
 
 /// A command with only the address and the zone UTC in its environment.

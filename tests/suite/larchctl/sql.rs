@@ -9,9 +9,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::sync_channel;
 
 use larch_testkit::http::DEADLINE;
+use larch_tests::fake_server::{Request, response, serve};
 use larch_types::Timestamp;
 
-use super::import::gateway::{Request, response, serve};
 use super::proxy::Proxy;
 use super::terminal::{Terminal, run_on_terminal};
 use super::*;

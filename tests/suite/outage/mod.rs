@@ -13,12 +13,12 @@ use std::time::Duration;
 use larch_testkit::http::{DEADLINE, HttpResponse, with_query};
 use larch_testkit::process::{ServerProcess, with_config};
 use larch_testkit::soak;
-use larch_tests::{StoreMode, StoreServer, binary, now, push_json};
+use larch_tests::{StoreMode, StoreServer, binary, json_stream, lines_in, now, push_json, start_larch};
 use larch_types::{Span, Timestamp};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use regex::Regex;
-use serde_json::{Value, json};
+use serde_json::json;
 
 /// Budget for the log and segment files.
 const BUDGET: u64 = 4 << 20;
@@ -78,9 +78,7 @@ limits_config: {{ingestion_rate_mb: 1000, ingestion_burst_size_mb: 1000, per_str
     }
 
     fn start(&mut self) {
-        let larch = ServerProcess::start(with_config(binary("larch"), &self.folder, &self.settings));
-        larch.get_until("/ready", |answer| answer.status == 200);
-        self.larch = Some(larch);
+        self.larch = Some(start_larch(&self.folder, &self.settings));
     }
 
     fn larch(&self) -> &ServerProcess {
@@ -99,9 +97,8 @@ limits_config: {{ingestion_rate_mb: 1000, ingestion_burst_size_mb: 1000, per_str
                 (0..LINE_BYTES).map(|_| char::from(self.random.random_range(b' '..=b'~'))).collect();
             lines.push(format!("{}-{row} {noise}", self.pushes));
         }
-        let time = self.begin.plus(Span::from_millis(self.pushes as i64)).nanos().to_string();
-        let values: Vec<Value> = lines.iter().map(|line| json!([time, line])).collect();
-        let stream = json!({"stream": {"app": "outage"}, "values": values});
+        let time = self.begin.plus(Span::from_millis(self.pushes as i64)).nanos();
+        let stream = json_stream(&json!({"app": "outage"}), lines.iter().map(|line| (time, line)));
         let answer = push_json(&mut self.larch().client(), None, &[stream]).expect("an answer");
         self.pushes += 1;
         let names = lines.iter().map(|line| name(line));
@@ -129,11 +126,8 @@ limits_config: {{ingestion_rate_mb: 1000, ingestion_burst_size_mb: 1000, per_str
                 assert!(!answer.body.trim().is_empty(), "a failure says why");
                 return false;
             }
-            let body: Value = serde_json::from_str(&answer.body).expect("JSON");
-            for stream in body["data"]["result"].as_array().expect("streams") {
-                for value in stream["values"].as_array().expect("values") {
-                    *found.entry(name(value[1].as_str().expect("a line"))).or_default() += 1;
-                }
+            for line in lines_in(&answer) {
+                *found.entry(name(&line)).or_default() += 1;
             }
         }
         for row in &self.acknowledged {

@@ -4,6 +4,8 @@ use std::process::Command;
 
 use rustix::process::Signal;
 
+use larch_tests::{lines_in, push_lines, start_larch, try_push_line};
+
 use super::*;
 
 const TENANTS: [&str; 2] = ["a", "b"];
@@ -26,19 +28,8 @@ fn command(folder: &Path, settings: &str) -> Command {
     with_config(binary("larch"), folder, settings)
 }
 
-fn ready(folder: &Path, settings: &str) -> ServerProcess {
-    let larch = ServerProcess::start(command(folder, settings));
-    larch.get_until("/ready", |answer| answer.status == 200);
-    larch
-}
-
 fn call(larch: &ServerProcess, tenant: &str, method: &str, path: &str, body: &str) -> HttpResponse {
     larch.request(method, path, &[("x-scope-orgid", tenant)], body)
-}
-
-fn push(larch: &ServerProcess, tenant: &str, line: &str) {
-    let stream = json!({"stream": {"app": "a"}, "values": [[now().nanos().to_string(), line]]});
-    assert_eq!(push_json(&mut larch.client(), Some(tenant), &[stream]).expect("an answer").status, 204);
 }
 
 fn query(larch: &ServerProcess, tenant: &str) -> HttpResponse {
@@ -49,19 +40,16 @@ fn query(larch: &ServerProcess, tenant: &str) -> HttpResponse {
 #[track_caller]
 fn check_lines(larch: &ServerProcess) {
     for (tenant, want) in [("a", &["first"][..]), ("b", &["first", "secret"])] {
-        let answer = query(larch, tenant);
-        let body: Value = serde_json::from_str(&answer.body).expect(&answer.body);
-        let rows = body["data"]["result"][0]["values"].as_array().expect(&answer.body);
-        assert_eq!(rows.iter().filter_map(|row| row[1].as_str()).collect::<Vec<_>>(), want);
+        assert_eq!(lines_in(&query(larch, tenant)), want);
     }
 }
 
 /// Leaves a local store with rows, a rule and a delete request.
 fn fill_local_store(folder: &Path) {
-    let mut larch = ready(folder, &settings("null", ""));
+    let mut larch = start_larch(folder, &settings("null", ""));
     for tenant in TENANTS {
-        push(&larch, tenant, "first");
-        push(&larch, tenant, "secret");
+        push_lines(&larch, Some(tenant), ["first"]);
+        push_lines(&larch, Some(tenant), ["secret"]);
     }
     assert_eq!(call(&larch, "a", "POST", RULES, GROUP).status, 202);
     assert_eq!(call(&larch, "a", "POST", "/flush/all", "").status, 204);
@@ -100,11 +88,11 @@ fn a_disk_takes_its_data_to_a_bucket() {
     assert_eq!(call(&larch, "a", "DELETE", RULES, "").status, 202);
     larch.stop();
 
-    let larch = ready(folder, &in_bucket);
+    let larch = start_larch(folder, &in_bucket);
     assert_eq!(call(&larch, "a", "GET", RULES, "").status, 404, "the rule stays deleted");
     larch.stop();
     std::fs::remove_dir_all(folder.join("data/chunks")).expect("the directory");
-    let larch = ready(folder, &in_bucket);
+    let larch = start_larch(folder, &in_bucket);
     check_lines(&larch);
     larch.stop();
 }
@@ -122,10 +110,7 @@ fn pushes_are_kept_and_queries_fail_during_an_upload() {
     let larch = ServerProcess::start(command(folder, &settings(&server.settings(), "")));
     larch.get_until("/ready", |answer| answer.status == 503 && answer.body.contains("is damaged"));
     // `/ready` does not show when the ingester has joined.
-    let streams = [json!({"stream": {"app": "a"}, "values": [[now().nanos().to_string(), "meanwhile"]]})];
-    larch.get_until("/ready", |_| {
-        push_json(&mut larch.client(), Some("c"), &streams).expect("an answer").status == 204
-    });
+    larch.get_until("/ready", |_| try_push_line(&larch, Some("c"), "meanwhile").status == 204);
     let refused = query(&larch, "c");
     assert_eq!(refused.status, 503, "{refused:?}");
 
@@ -143,9 +128,9 @@ fn another_prefix_is_refused_until_the_named_command_has_run() {
     let folder = tempfile::tempdir().expect("a folder");
     let folder = folder.path();
     let with_prefix = |prefix: &str| settings(&server.settings(), &format!("object_prefix: {prefix}"));
-    let old = ready(folder, &with_prefix("old"));
+    let old = start_larch(folder, &with_prefix("old"));
     old.get_until("/ready", |_| folder.join("data/wal/store").is_file());
-    push(&old, "a", "first");
+    push_lines(&old, Some("a"), ["first"]);
     old.stop();
     std::fs::write(folder.join("OLD.yaml"), with_prefix("old")).expect("a file");
 
@@ -157,7 +142,7 @@ fn another_prefix_is_refused_until_the_named_command_has_run() {
     let moved = moved.expect("larchctl starts");
     assert!(moved.status.success(), "{moved:?}");
 
-    let new = ready(folder, &with_prefix("new"));
+    let new = start_larch(folder, &with_prefix("new"));
     assert!(query(&new, "a").body.contains("first"));
     new.stop();
 }
@@ -167,7 +152,7 @@ fn an_ingester_that_cannot_join_shows_the_error_of_the_bucket() {
     let server = StoreServer::start();
     let folder = tempfile::tempdir().expect("a folder");
     let folder = folder.path();
-    let local = ready(folder, &settings("null", ""));
+    let local = start_larch(folder, &settings("null", ""));
     local.get_until("/ready", |_| folder.join("data/wal/store-answered").is_file());
     local.stop();
 

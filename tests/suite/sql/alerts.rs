@@ -1,7 +1,7 @@
 //! Rules with `sql` run over pushed lines, and their notifications quote these.
 
 use larch_testkit::http::HttpResponse;
-use larch_tests::{ReceivedRequest, Receiver, now};
+use larch_tests::{ReceivedRequest, Receiver, now, push_rows};
 use serde_json::{Value, json};
 
 use super::Server;
@@ -41,10 +41,10 @@ fn store(server: &Server, group: &str) -> HttpResponse {
 }
 
 /// Pushes a line some times, the last of which is this many seconds ago.
-fn push(server: &Server, line: &str, count: i64, age: i64) {
+fn push_repeated(server: &Server, line: &str, count: i64, age: i64) {
     let last = now().nanos() - age * 1_000_000_000;
-    let values: Vec<Value> = (0..count).map(|index| json!([(last - index).to_string(), line])).collect();
-    server.push(TENANT.1, &[json!({"stream": {"service_name": "orchard"}, "values": values})]);
+    let rows = (0..count).map(|index| (last - index, line));
+    push_rows(&server.larch, Some(TENANT.1), &json!({"service_name": "orchard"}), rows);
 }
 
 /// All alerts of this name that an Alertmanager got.
@@ -65,17 +65,17 @@ fn more_than_ten_errors_in_five_minutes_are_one_alert() {
     let alertmanager = Receiver::start();
     let server = start(&alertmanager);
     let error = r#"{"level":"error","message":"no crates"}"#;
-    push(&server, error, 20, 600);
-    push(&server, r#"{"level":"info","message":"request served"}"#, 20, 0);
-    push(&server, error, 10, 0);
+    push_repeated(&server, error, 20, 600);
+    push_repeated(&server, r#"{"level":"info","message":"request served"}"#, 20, 0);
+    push_repeated(&server, error, 10, 0);
     // The rules run in order, so the first has seen all lines by the second notification of the other.
-    push(&server, "Sign-in refused", 1, 0);
+    push_repeated(&server, "Sign-in refused", 1, 0);
     let requests = alertmanager.wait_until(|requests| alerts(requests, "RefusedSignIns").len() >= 2);
     assert!(alerts(&requests, "ManyErrors").is_empty());
 
-    push(&server, error, 1, 0);
+    push_repeated(&server, error, 1, 0);
     wait_for(&alertmanager, "ManyErrors", "11 errors");
-    push(&server, error, 1, 0);
+    push_repeated(&server, error, 1, 0);
     let sent = wait_for(&alertmanager, "ManyErrors", "12 errors");
     for alert in &sent {
         assert_eq!(alert["labels"], json!({"alertname": "ManyErrors"}));
@@ -91,9 +91,9 @@ fn a_notification_quotes_the_last_line() {
         json!({"message": "Sign-in refused", "details": {"address": "192.0.2.9", "account": account}})
             .to_string()
     };
-    push(&server, &line("kim"), 2, 10);
+    push_repeated(&server, &line("kim"), 2, 10);
     let last = line("{{ query `vector(1)` }} ä");
-    push(&server, &last, 1, 0);
+    push_repeated(&server, &last, 1, 0);
     let alert = wait_for(&alertmanager, "RefusedSignIns", "3 from 192.0.2.9").pop().expect("an alert");
     assert_eq!(
         alert["labels"],
@@ -107,7 +107,7 @@ fn a_notification_quotes_the_last_line() {
     let group = json!({"name": "history", "interval": "1s", "rules": [{"alert": "Changed", "sql": sql}]});
     assert_eq!(store(&server, &group.to_string()).status, 202);
     alertmanager.wait_until(|requests| !alerts(requests, "Changed").is_empty());
-    push(&server, &line("kim"), 1, 0);
+    push_repeated(&server, &line("kim"), 1, 0);
     for alert in wait_for(&alertmanager, "RefusedSignIns", "4 from 192.0.2.9") {
         assert_eq!(alert["labels"]["address"], "192.0.2.9", "{alert}");
     }

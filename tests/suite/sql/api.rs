@@ -1,7 +1,7 @@
 //! Parameters, formats and errors of the endpoint, large results, and a cluster.
 
 use larch_testkit::http::{HttpResponse, with_query};
-use larch_tests::{node, now, push_json};
+use larch_tests::{flush_all, node, now, push_streams};
 use larch_types::{Span, Timestamp};
 use serde_json::{Value, json};
 
@@ -220,11 +220,10 @@ fn each_process_of_a_cluster_answers() {
     let start = now().nanos() - SECOND;
     let push = |numbers| {
         let stream = numbered(start, numbers, |number| format!("n={number} parity={}", number % 2));
-        let answer = push_json(&mut cluster.node("distributor").client(), Some("acme"), &[stream]);
-        assert_eq!(answer.unwrap().status, 204);
+        push_streams(cluster.node("distributor"), Some("acme"), &[stream]);
     };
     push(0..50);
-    assert_eq!(cluster.node("ingester").request("POST", "/flush/all", &[], "").status, 204);
+    flush_all(cluster.node("ingester"));
     push(50..100);
     let statement =
         "SELECT parity, count(*) AS lines, sum(n)::int AS total FROM logs GROUP BY parity ORDER BY parity";

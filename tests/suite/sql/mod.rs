@@ -16,7 +16,7 @@ mod values;
 
 use larch_testkit::http::{HttpResponse, with_query};
 use larch_testkit::process::{ServerProcess, with_config};
-use larch_tests::{Cluster, Node, binary, push_json};
+use larch_tests::{Cluster, Node, binary, flush_all, push_streams};
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -61,22 +61,19 @@ impl Server {
         }
         let mut command = with_config(binary("larch"), folder.path(), &format!("{SETTINGS}{settings}"));
         command.arg(ENGINE).args(flags);
-        let larch = ServerProcess::start(command);
-        larch.get_until("/ready", |answer| answer.status == 200);
+        let larch = ServerProcess::start_ready(command);
         Self { larch, folder }
     }
 
     /// Pushes streams, each with `stream` and `values`.
     #[track_caller]
     fn push(&self, tenant: &str, streams: &[Value]) {
-        let answer = push_json(&mut self.larch.client(), Some(tenant), streams).expect("an answer");
-        assert_eq!(answer.status, 204, "{}", answer.body);
+        push_streams(&self.larch, Some(tenant), streams);
     }
 
     /// Moves all rows into the store.
     fn flush(&self) {
-        let answer = self.larch.request("POST", "/flush/all", &[], "");
-        assert_eq!(answer.status, 204, "{answer:?}");
+        flush_all(&self.larch);
     }
 
     fn ask(&self, tenant: &str, statement: &str, parameters: &[(&str, &str)]) -> HttpResponse {

@@ -4,8 +4,8 @@
 use std::io::{BufReader, Write};
 
 use larch_testkit::http::{Client, DEADLINE, open, read_response};
-use larch_testkit::process::{ServerProcess, with_config};
-use larch_tests::{PUSH, binary, gzip, now};
+use larch_testkit::process::ServerProcess;
+use larch_tests::{PUSH, gzip, now, start_larch};
 use serde_json::json;
 
 use super::metric;
@@ -23,8 +23,7 @@ const HEADERS: [(&str, &str); 2] = [("X-Scope-OrgID", "acme"), ("Content-Type", 
 #[test]
 fn of_all_tenants_together() {
     let folder = tempfile::tempdir().expect("a folder");
-    let larch = ServerProcess::start(with_config(binary("larch"), folder.path(), SETTINGS));
-    larch.get_until("/ready", |answer| answer.status == 200);
+    let larch = start_larch(folder.path(), SETTINGS);
     let mut client = larch.client();
     one_push_at_a_time(&larch, &mut client);
     larger_than_elsewhere(&larch, &mut client);

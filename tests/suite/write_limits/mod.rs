@@ -5,8 +5,8 @@ mod bounds;
 mod reload;
 
 use larch_testkit::http::{Client, HttpResponse, with_query};
-use larch_testkit::process::{ServerProcess, with_config};
-use larch_tests::{binary, expand, now, push_request, snappy_literals, time_marks_resolved};
+use larch_testkit::process::ServerProcess;
+use larch_tests::{expand, now, push_request, snappy_literals, start_larch, time_marks_resolved};
 use larch_types::{Span, Timestamp};
 use regex::Regex;
 use serde_json::{Value, json};
@@ -453,8 +453,7 @@ fn of_rates() -> Vec<Case> {
 fn every_reason_to_refuse() {
     let folder = tempfile::tempdir().expect("a folder");
     std::fs::write(folder.path().join("overrides.yaml"), OVERRIDES).expect("write the overrides");
-    let larch = ServerProcess::start(with_config(binary("larch"), folder.path(), SETTINGS));
-    larch.get_until("/ready", |answer| answer.status == 200);
+    let larch = start_larch(folder.path(), SETTINGS);
     let now = now();
     let mut client = larch.client();
     for cases in [of_labels(), of_blocks(), of_entries(), of_rates()] {

@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 
 use larch_testkit::http::{Client, with_query};
-use larch_testkit::process::{ServerProcess, with_config};
-use larch_tests::{PUSH, binary, expand, now, time_marks_resolved};
+use larch_tests::{PUSH, expand, now, start_larch, time_marks_resolved};
 use larch_types::{Span, Timestamp};
 use serde_json::{Value, json};
 
@@ -341,8 +340,7 @@ fn limits_change_while_the_process_runs() {
         std::fs::rename(&next, &file).expect("put the overrides in place");
     };
     write("overrides: {marker: {max_line_size: 1}}");
-    let larch = ServerProcess::start(with_config(binary("larch"), folder.path(), SETTINGS));
-    larch.get_until("/ready", |answer| answer.status == 200);
+    let larch = start_larch(folder.path(), SETTINGS);
     let cases: Vec<Case> =
         of_streams().into_iter().chain(of_entries()).chain(of_discovery()).chain(of_rates()).collect();
     let now = now();

@@ -1,22 +1,15 @@
 //! Proxies for both servers of an import. They keep their address when the server restarts.
 
-use std::io::{self, BufRead, BufReader, Read, Write};
-use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::net::{SocketAddr, TcpStream};
 use std::sync::Arc;
 
-use larch_testkit::http::{Client, DEADLINE};
+use larch_testkit::http::{Client, DEADLINE, HttpResponse};
+use larch_tests::fake_server::{Request, response, serve};
 use parking_lot::{Condvar, Mutex};
 use serde_json::{Value, json};
 
 /// All faults occur within so many requests for lines.
 pub(super) const FAULT_PERIOD: usize = 40;
-
-pub(crate) struct Request {
-    method: String,
-    pub(crate) target: String,
-    headers: Vec<(String, String)>,
-    pub(crate) body: Vec<u8>,
-}
 
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Manner {
@@ -80,12 +73,12 @@ pub(crate) fn rewriting(
     hides_larch: bool,
     change: impl Fn(&str, &mut Value) + Send + Sync + 'static,
 ) -> SocketAddr {
-    serve(move |Request { method, target, headers, body }, _| {
+    serve(move |request, _| {
+        let target = &request.target;
         if hides_larch && target.starts_with("/larch/") {
             return response(404, "404 page not found");
         }
-        let headers = Vec::from_iter(headers.iter().map(|(name, value)| (name.as_str(), value.as_str())));
-        let answer = Client::new(server).send(method, target, &headers, body).expect("an answer");
+        let answer = pass_on(request, server).expect("an answer");
         if answer.status != 200 {
             return response(answer.status, &answer.body);
         }
@@ -95,51 +88,18 @@ pub(crate) fn rewriting(
     })
 }
 
-/// Answers one request on each connection, until the test ends.
-#[expect(clippy::disallowed_methods, reason = "the threads end with the test")]
-pub(crate) fn serve(answer: impl Fn(&Request, &TcpStream) -> String + Send + Sync + 'static) -> SocketAddr {
-    let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
-    let address = listener.local_addr().expect("an address");
-    let answer = Arc::new(answer);
-    std::thread::spawn(move || {
-        for mut client in listener.incoming().flatten() {
-            let answer = Arc::clone(&answer);
-            std::thread::spawn(move || {
-                let response = answer(&read_request(&client)?, &client);
-                client.write_all(response.as_bytes())
-            });
-        }
-    });
-    address
-}
-
-pub(crate) fn response(status: u16, body: &str) -> String {
-    format!("HTTP/1.1 {status} X\r\nconnection: close\r\ncontent-length: {}\r\n\r\n{body}", body.len())
-}
-
-fn read_request(client: &TcpStream) -> io::Result<Request> {
-    let mut reader = BufReader::new(client);
-    let mut lines = reader.by_ref().lines().map_while(Result::ok).take_while(|line| !line.is_empty());
-    let first = lines.next().unwrap_or_default();
-    let [method, target, _] = Vec::from_iter(first.split(' '))[..] else {
-        return Err(io::Error::other(first.clone()));
-    };
-    let split = |line: String| line.split_once(": ").map(|(name, value)| (name.to_owned(), value.to_owned()));
-    let mut headers = Vec::from_iter(lines.filter_map(split));
-    let length = headers.extract_if(.., |(name, _)| name == "content-length").last();
-    let mut body = vec![0; length.map_or(0, |(_, length)| length.parse().expect("a number"))];
-    reader.read_exact(&mut body)?;
-    Ok(Request { method: method.to_owned(), target: target.to_owned(), headers, body })
+fn pass_on(request: &Request, server: SocketAddr) -> std::io::Result<HttpResponse> {
+    let headers = Vec::from_iter(request.headers().filter(|(name, _)| *name != "content-length"));
+    Client::new(server).send(&request.method, &request.target, &headers, &request.body)
 }
 
 fn forward(state: &Mutex<GatewayState>, manner: Manner, request: &Request, client: &TcpStream) -> String {
-    let Request { method, target, headers, body } = request;
+    let Request { method, target, .. } = request;
     if manner != Manner::Larch && target.starts_with("/larch/") {
         return response(404, "404 page not found");
     }
-    let headers = Vec::from_iter(headers.iter().map(|(name, value)| (name.as_str(), value.as_str())));
     let server = state.lock().server;
-    let Ok(answer) = Client::new(server).send(method, target, &headers, body) else {
+    let Ok(answer) = pass_on(request, server) else {
         state.lock().failures += 1;
         return response(502, "bad gateway");
     };

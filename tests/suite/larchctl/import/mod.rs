@@ -7,10 +7,13 @@ mod rules;
 use std::collections::BTreeSet;
 
 use expect_test::expect_file;
-use gateway::{FAULT_PERIOD, Gateway, Manner, response, serve};
+use gateway::{FAULT_PERIOD, Gateway, Manner};
 use larch_testkit::http::{Client, with_query};
 use larch_testkit::soak;
-use larch_tests::{Cluster, Node, REPLICATED, node, now, push_request, read_cases, snappy_literals, text};
+use larch_tests::fake_server::{response, serve};
+use larch_tests::{
+    Cluster, Node, REPLICATED, node, now, push_request, push_streams, read_cases, snappy_literals, text,
+};
 use regex::Regex;
 
 use super::terminal::run_on_terminal;
@@ -29,7 +32,7 @@ const READABLE_TARGET: &str =
 /// Labels of the stream, time, line and metadata.
 type Line = (Value, i64, String, Value);
 
-fn push(larch: &Larch, lines: &[Line]) {
+fn push_history(larch: &Larch, lines: &[Line]) {
     for lines in lines.chunks(5000) {
         let stream = |lines: &[Line]| {
             let values =
@@ -37,8 +40,7 @@ fn push(larch: &Larch, lines: &[Line]) {
             json!({"stream": lines[0].0, "values": Vec::from_iter(values)})
         };
         let streams = Vec::from_iter(lines.chunk_by(|one, other| one.0 == other.0).map(stream));
-        let answer = push_json(&mut larch.process.client(), None, &streams).expect("an answer");
-        assert_eq!(answer.status, 204, "{}", answer.body);
+        push_streams(&larch.process, None, &streams);
     }
 }
 
@@ -95,7 +97,7 @@ fn restart(Larch { process, folder }: Larch, gateway: &Gateway, meanwhile: impl 
     meanwhile();
     gateway.wait_until(|state| state.failures > 0);
     let settings = std::fs::read_to_string(folder.path().join("larch.yaml")).expect("the settings");
-    let process = boot(with_config(binary("larch"), folder.path(), &settings));
+    let process = start_larch(folder.path(), &settings);
     gateway.change(|state| state.server = process.address());
     Larch { process, folder }
 }
@@ -141,11 +143,11 @@ fn history_arrives_once_despite_faults_and_kills() {
     let source = Larch::with_settings(SOURCE, "");
     let target = Larch::with_settings(READABLE_TARGET, "");
     let (older, newer) = lines.split_at(lines.len() / 2);
-    push(&source, older);
+    push_history(&source, older);
     source.flush();
-    push(&source, newer);
+    push_history(&source, newer);
     let is_live = |line: &&Line| line.0["service_name"] == "shop" && line.1 > START + 5 * HOUR / 2;
-    push(&target, &Vec::from_iter(lines.iter().filter(is_live).cloned()));
+    push_history(&target, &Vec::from_iter(lines.iter().filter(is_live).cloned()));
 
     let loki = Gateway::start(source.address(), Manner::FaultyLoki);
     let larch = Gateway::start(target.address(), Manner::Larch);

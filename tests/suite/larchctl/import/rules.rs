@@ -19,9 +19,9 @@ fn verification_accounts_for_the_rules() {
     let mut lines =
         vec![line(&shop, "pin=1"), line(&shop, "pin=2"), line(&shop, "ping"), line(&old, "moved")];
     lines.extend((0..100).map(|number| line(&shop, &format!("level=debug n={number}"))));
-    push(&source, &lines);
+    push_history(&source, &lines);
     // Without its tag, this line looks like the second one, which is still missing.
-    push(&target, &lines[..1]);
+    push_history(&target, &lines[..1]);
 
     let command = |flag| run(import(&target, source.address(), &[&DAY[..], &[flag]].concat()));
     let stored = || read(target.process.client(), r#"{owner=~".+"}"#, START, START + 1);
