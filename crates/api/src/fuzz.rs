@@ -57,6 +57,8 @@ fn read_all(form: &Form, now: Timestamp) {
 
 #[cfg(test)]
 mod tests {
+    use larch_testkit::fuzz::mutation_count;
+
     use super::*;
 
     const CORPUS: [&str; 8] = [
@@ -70,7 +72,7 @@ mod tests {
         "a=%&b=%zz;c",
     ];
 
-    /// 20,000 mutations of parameters, the same ones in every run.
+    /// Mutations of parameters, the same ones in every run.
     #[test]
     fn any_parameters_are_taken_or_refused() {
         for seed in CORPUS {
@@ -84,7 +86,7 @@ mod tests {
             random ^= random << 17;
             usize::try_from(random % below as u64).unwrap_or_default()
         };
-        for _ in 0..20_000 {
+        for _ in 0..mutation_count() {
             let mut data = CORPUS[next(CORPUS.len())].as_bytes().to_vec();
             for _ in 0..=next(8) {
                 let at = next(data.len() + 1);

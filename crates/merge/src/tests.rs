@@ -6,6 +6,7 @@ use larch_engine::DeletedRows;
 use larch_limits::{LimitsSettings, Retention};
 use larch_runtime::Random;
 use larch_segment::{Columns, Probe, RowStamp, Segment, SegmentBuilder, verify};
+use larch_testkit::soak;
 use larch_types::{NodeId, PushStamp, Span};
 
 use super::*;
@@ -90,7 +91,7 @@ fn random_rows(random: &Random, most: u64) -> Rows {
 
 #[test]
 fn merged_rows_are_the_union_of_all_inputs() {
-    for seed in 0..60 {
+    for seed in soak::seeds(12, 600) {
         let random = Random::from_seed(seed);
         let mut all = Rows::new();
         let mut total = 0;
@@ -120,7 +121,7 @@ fn expired_and_deleted_rows_are_left_out() {
         let range = (Timestamp::from_nanos(from), Timestamp::from_nanos(to));
         DeletedRows::new(DeleteRequestId::from_u128(id), query, range).unwrap()
     };
-    for seed in 0..40 {
+    for seed in soak::seeds(8, 400) {
         let random = Random::from_seed(seed);
         let all = random_rows(&random, 200);
         let mut inputs = [build(1, &all), build(2, &all)];

@@ -181,6 +181,8 @@ fn read_as_histograms(bytes: &Bytes) -> Result<(), Corrupt> {
 
 #[cfg(test)]
 mod tests {
+    use larch_testkit::fuzz::mutation_count;
+
     use super::*;
     use crate::Effort;
     use crate::testing::{Rng, build, golden_rows};
@@ -200,7 +202,7 @@ mod tests {
             fuzz_reader(seed);
         }
         let mut rng = Rng::new(2026);
-        for _ in 0..20_000 {
+        for _ in 0..mutation_count() {
             let mut bytes = corpus[rng.below(corpus.len())].clone();
             for _ in 0..1 + rng.below(4) {
                 let at = rng.below(bytes.len());

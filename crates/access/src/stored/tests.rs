@@ -4,6 +4,7 @@ use futures_util::FutureExt;
 use larch_store::{Backing, StoreOptions};
 use larch_telemetry::Registry;
 use larch_testkit::sim::{self, World};
+use larch_testkit::soak;
 use larch_types::ByteSize;
 
 use super::*;
@@ -44,7 +45,7 @@ async fn beside_refresh(process: &StoredCredentials, test: impl Future<Output = 
 
 #[test]
 fn a_revocation_takes_less_than_30_seconds() {
-    for seed in 0..60 {
+    for seed in soak::seeds(12, 600) {
         sim::run(seed, |world: World| async move {
             let admin = process(&world);
             let other = process(&world);

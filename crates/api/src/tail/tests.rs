@@ -1,5 +1,6 @@
 use expect_test::{Expect, expect};
 use larch_logql::EntryLabels;
+use larch_testkit::fuzz::mutation_count;
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
@@ -142,7 +143,7 @@ proptest! {
     }
 }
 
-/// 20,000 mutations of real requests, the same ones in every run.
+/// Mutations of real requests, the same ones in every run.
 #[test]
 fn mutated_requests_never_panic() {
     let corpus = [
@@ -160,7 +161,8 @@ fn mutated_requests_never_panic() {
         (random % below.max(1) as u64) as usize
     };
     let mut taken = 0;
-    for round in 0..20_000 {
+    let count = mutation_count();
+    for round in 0..count {
         let mut bytes = corpus[round % corpus.len()].as_bytes().to_vec();
         for _ in 0..=next(3) {
             let at = next(bytes.len());
@@ -174,7 +176,7 @@ fn mutated_requests_never_panic() {
                 _ => bytes.insert(at, b"\"(){}|.*0&"[next(10)]),
             }
         }
-        taken += u32::from(fuzz_tail_request(&bytes));
+        taken += usize::from(fuzz_tail_request(&bytes));
     }
-    assert!((500..19_500).contains(&taken), "both ways are tried: {taken} taken");
+    assert!((count / 40..count - count / 40).contains(&taken), "both ways are tried: {taken} taken");
 }

@@ -1,6 +1,7 @@
 //! Compares the engine with the reference on lines of few forms, which it evaluates by their columns.
 
 use larch_logql::{Steps, parse_metric};
+use larch_testkit::soak;
 use larch_types::{Labels, Span, StreamId, Timestamp};
 
 use crate::metrics::{FILTERS, SHAPES, STAGES, check};
@@ -258,7 +259,7 @@ fn run(
 fn matches_the_reference_on_lines_of_few_forms() {
     let mut total = [0_u64; 3];
     let mut rows = 0;
-    for seed in 0..600_u64 {
+    for seed in soak::seeds(120, 6000) {
         let (forms, stages) = &FAMILIES[(seed as usize % 4).saturating_sub(1)];
         let forms: Vec<usize> = forms.clone().collect();
         run(seed, &forms, &mut |rng| query(rng, stages), &mut |text, by_columns| {
@@ -297,7 +298,7 @@ fn all_queries_are_valid() {
 fn matches_the_reference_on_values_from_slots() {
     let mut total = 0;
     let mut rows = 0;
-    for seed in 0..200_u64 {
+    for seed in soak::seeds(40, 2000) {
         run(seed, &VALUED, &mut |rng| rng.one_of(&VALUES).to_owned(), &mut |_, by_columns| {
             total = total + by_columns;
             rows = rows + 240;

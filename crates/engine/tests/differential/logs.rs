@@ -4,6 +4,7 @@ use std::cell::Cell;
 
 use larch_engine::{LogQuery, ReadFailure};
 use larch_logql::{BudgetError, Direction, EvalError, LogEvaluation, LogParams, LogRow, Origin, parse_log};
+use larch_testkit::soak;
 use larch_types::{Span, Timestamp};
 use proptest::prelude::*;
 use proptest::sample::select;
@@ -84,7 +85,8 @@ pub(crate) fn check(
 
 #[test]
 fn engine_matches_the_reference() {
-    let mut runner = proptest::test_runner::TestRunner::new(ProptestConfig::with_cases(800));
+    let cases: u64 = soak::size(200, 8000);
+    let mut runner = proptest::test_runner::TestRunner::new(ProptestConfig::with_cases(cases as u32));
     let intervals = select(vec![0, 0, 1, 2_500, 7_000, 30_000]);
     let given = (
         rows(),
@@ -109,7 +111,7 @@ fn engine_matches_the_reference() {
     let (answers, unread, copies) = COVERED.get();
     // The random cases must cover these situations.
     assert!(
-        answers > 400 && unread > 100 && copies > 400,
+        answers > cases / 2 && unread > cases / 8 && copies > cases / 2,
         "{answers} answers, {unread} unread, {copies} copies"
     );
 }

@@ -3,6 +3,7 @@ use larch_proto::NodeReport;
 use larch_ring::NodeInfo;
 use larch_store::{Backing, NodeRecord, StoreOptions};
 use larch_testkit::sim::{World, run};
+use larch_testkit::soak;
 use larch_types::NodeId;
 
 use super::*;
@@ -64,7 +65,7 @@ fn ingester(is_keyless: bool) -> Member {
 
 #[test]
 fn processes_that_start_together_agree_on_one_secret() {
-    for seed in 0..30 {
+    for seed in soak::seeds(10, 300) {
         run(seed, async |world| {
             world.store.set_latency(Duration::from_millis(50));
             world.store.refuse(100);

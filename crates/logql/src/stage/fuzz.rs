@@ -112,6 +112,8 @@ fn filters() -> Result<Vec<[LineFilter; 2]>, StageError> {
 
 #[cfg(test)]
 mod tests {
+    use larch_testkit::fuzz::mutation_count;
+
     use super::*;
     use crate::discover::{fuzz_fields, fuzz_level};
     use crate::regex::fuzz_regex;
@@ -177,7 +179,7 @@ mod tests {
     #[test]
     fn mutated_lines_do_no_harm() {
         let mut random = Random(0x2545_F491_4F6C_DD1D);
-        for _ in 0..20_000 {
+        for _ in 0..mutation_count() {
             let line = mutated(&mut random);
             fuzz_stages(&line).unwrap();
             fuzz_level(&line);
@@ -200,7 +202,7 @@ mod tests {
     #[test]
     fn mutated_patterns_do_no_harm() {
         let mut random = Random(0x9E37_79B9_7F4A_7C15);
-        for _ in 0..20_000 {
+        for _ in 0..mutation_count() {
             fuzz_regex(&mutated(&mut random));
         }
     }

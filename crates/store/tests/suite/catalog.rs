@@ -15,6 +15,7 @@ use larch_store::{
 };
 use larch_telemetry::Registry;
 use larch_testkit::sim::{World, run};
+use larch_testkit::soak;
 use larch_types::{Day, ErrorKind, FactId, Monotonic, NodeId, SegmentId, Span, TenantId, Timestamp};
 use object_store::{ObjectStore, ObjectStoreExt};
 
@@ -222,7 +223,7 @@ async fn a_bad_day(world: World) -> (BTreeSet<SegmentId>, BTreeSet<SegmentId>) {
 
 #[test]
 fn nothing_announced_is_ever_lost_on_a_bad_store() {
-    for seed in 1..=4 {
+    for seed in soak::seeds(1, 20) {
         let ((seen, expected), _) = run(seed, a_bad_day);
         assert!(expected.len() > 100);
         assert!(seen.is_superset(&expected), "seed {seed}: {:?}", expected.difference(&seen));

@@ -10,6 +10,7 @@ use larch_store::{
 };
 use larch_telemetry::Registry;
 use larch_testkit::sim::{World, run};
+use larch_testkit::soak;
 use larch_types::{FactId, SegmentId};
 
 use crate::conformance::conformance;
@@ -34,7 +35,7 @@ fn folder() -> Folder {
 
 #[test]
 fn a_bad_store_is_as_good_as_any() {
-    for seed in 1..=3 {
+    for seed in soak::seeds(1, 10) {
         run(seed, async |world: World| {
             world.store.refuse(50);
             world.store.lose_answers(50);

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use futures_util::future::join;
 use larch_testkit::sim::{self, World};
+use larch_testkit::soak;
 use larch_types::Monotonic;
 
 use super::process::{DAY, MINUTE, TestProcess, compaction, stored, stored_bytes};
@@ -29,7 +30,7 @@ async fn sleep_until_before_midnight(world: &World, before: Duration) {
 
 #[test]
 fn kills_and_outages_lose_only_the_documented_counts() {
-    for seed in 0..30 {
+    for seed in soak::seeds(6, 300) {
         sim::run(seed, |world: World| async move {
             let env = &world.env;
             let store = &world.store;
@@ -133,7 +134,7 @@ async fn compact_with_faults(world: &World) {
 
 #[test]
 fn a_late_write_does_not_undo_a_clean_stop() {
-    for seed in 0..10 {
+    for seed in soak::seeds(4, 100) {
         sim::run(seed, |world: World| async move {
             world.store.repeat_puts(1000, DAY);
             let process = TestProcess::start(&world);

@@ -26,6 +26,7 @@ use larch_store::{
 };
 use larch_telemetry::{Format, Registry};
 use larch_testkit::sim::{World, run};
+use larch_testkit::soak;
 use larch_types::{ByteSize, Monotonic, Span, TenantId, Timestamp};
 
 use super::*;
@@ -383,9 +384,8 @@ async fn history(world: World, keeps_all: bool) {
 
 #[test]
 fn no_row_is_lost_or_doubled() {
-    for seed in 0..60 {
-        let outcome = std::panic::catch_unwind(|| run(seed, |world| history(world, seed % 2 == 0)));
-        assert!(outcome.is_ok(), "seed {seed}");
+    for seed in soak::seeds(10, 600) {
+        run(seed, |world| history(world, seed % 2 == 0));
     }
 }
 

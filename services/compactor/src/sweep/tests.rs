@@ -15,6 +15,7 @@ use larch_store::{
 };
 use larch_telemetry::{Format, Registry};
 use larch_testkit::sim::{World, run};
+use larch_testkit::soak;
 use larch_types::{FactId, Monotonic, NodeId, SegmentId, Span, TenantId, Timestamp};
 
 use super::*;
@@ -442,7 +443,7 @@ async fn check(world: &World, model: &Model) {
 
 #[test]
 fn never_deletes_live_segments() {
-    for seed in 1..=12 {
+    for seed in soak::seeds(3, 100) {
         run(seed, async |world: World| {
             let writers: Vec<Process> = (0..3).map(|_| Process::new(&world, world.env.clone())).collect();
             let sweepers: Vec<Process> = (0..2).map(|_| Process::new(&world, world.env.clone())).collect();

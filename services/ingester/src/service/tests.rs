@@ -13,6 +13,7 @@ use larch_runtime::Scope;
 use larch_store::{Backing, Catalog, Deletes, Store, StoreOptions, WriteVersion};
 use larch_telemetry::{Namespace, Registry};
 use larch_testkit::sim::{World, run};
+use larch_testkit::soak;
 use larch_types::{ByteSize, RequestId, TenantId, TraceContext};
 use larch_wal::{LogMetrics, LogSettings, SyncMode};
 
@@ -219,7 +220,7 @@ async fn restart_after_power_losses(world: World, sync: SyncMode, count: u64) ->
 
 #[test]
 fn acknowledged_lines_survive_a_power_loss() {
-    for seed in 0..100 {
+    for seed in soak::seeds(20, 1000) {
         assert_eq!(
             run(seed, |world| restart_after_power_losses(world, SyncMode::Always, 10)).0,
             0,
@@ -419,7 +420,7 @@ async fn history(world: World, steps: u64) {
 
 #[test]
 fn memory_and_files_give_the_same_rows() {
-    for seed in 0..60 {
+    for seed in soak::seeds(12, 600) {
         run(seed, |world| history(world, 60));
     }
 }

@@ -1,12 +1,11 @@
 //! Parses randomly damaged queries. The damage is the same in every run.
 
 use larch_logql::fuzz_parse;
+use larch_testkit::fuzz::mutation_count;
 
 use super::recorded::cases_of;
 use super::texts::{CASES, SYNTAX_ERRORS};
 use super::{lines, text};
-
-const MUTATIONS: usize = 20_000;
 
 /// The splitmix64 generator.
 struct Random(u64);
@@ -113,7 +112,7 @@ fn the_corpus_as_it_is() {
 fn the_corpus_with_damage() {
     let corpus = corpus();
     let mut random = Random(7);
-    for _ in 0..MUTATIONS {
+    for _ in 0..mutation_count() {
         fuzz_parse(&mutate(&mut random, &corpus));
     }
 }

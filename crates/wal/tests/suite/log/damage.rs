@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use larch_runtime::{Env, Random};
 use larch_telemetry::{Format, Registry};
+use larch_testkit::fuzz::mutation_count;
 use larch_testkit::sim::run;
 use larch_wal::{LogMetrics, LogSettings, Recovery, ReplayStats, fuzz_replay};
 
@@ -238,13 +239,13 @@ fn mutate(data: &mut Vec<u8>, random: &Random) {
 }
 
 #[test]
-fn twenty_thousand_mutations() {
+fn mutated_files_give_only_written_records() {
     let (whole, records) = small_log();
     let random = Random::from_seed(0x6c61_7263_6821);
     let env = Env::system();
     let metrics = LogMetrics::new(&Registry::default(), &env);
     let mut returned = 0;
-    for round in 0..20_000 {
+    for round in 0..mutation_count() {
         let mut damaged = whole.clone();
         for _ in 0..=random.below(3) {
             let file = random.below(whole.len() as u64 - 1) as usize;
@@ -265,5 +266,5 @@ fn twenty_thousand_mutations() {
             });
         assert!(replayed.unwrap().records <= records.len() as u64);
     }
-    assert!(returned > 20_000 * 4, "most records are out of the way of most damage: {returned}");
+    assert!(returned > mutation_count() * 4, "most records are out of the way of most damage: {returned}");
 }

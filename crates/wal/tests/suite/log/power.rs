@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use larch_runtime::Random;
 use larch_testkit::sim::{SimDir, World, run};
+use larch_testkit::soak;
 use larch_wal::{
     AppendError, Dir, DirFile, DirLock, FileName, LockError, Log, LogSettings, Outcomes, Position, Space,
     SyncMode,
@@ -294,12 +295,14 @@ fn lives(seed: u64, sync: SyncMode) -> (u64, u64, Vec<u64>) {
 #[test]
 fn nothing_that_was_answered_is_lost() {
     let mut answered = 0;
-    for seed in 0..1000 {
+    let mut runs = 0;
+    for seed in soak::seeds(100, 10_000) {
         let (known, lost, _) = lives(seed, SyncMode::Always);
         assert_eq!(lost, 0, "seed {seed}");
         answered += known;
+        runs += 1;
     }
-    assert!(answered > 10_000, "the rounds are about something: {answered}");
+    assert!(answered > 10 * runs, "the rounds are about something: {answered}");
 }
 
 #[test]

@@ -3,6 +3,7 @@
 use futures_util::FutureExt;
 use larch_runtime::Compute;
 use larch_store::{DeleteState, NewDelete};
+use larch_testkit::soak;
 use larch_types::DeleteRequestId;
 
 use super::*;
@@ -161,7 +162,7 @@ fn the_sweep_of_a_large_tenant_lets_others_pass() {
 
 #[test]
 fn the_verification_of_a_large_tenant_lets_others_pass() {
-    for seed in 0..4 {
+    for seed in soak::seeds(1, 4) {
         run(seed, async |world: World| {
             let one = compactor(&world, true, &Members::default());
             for large in ["a", "b", "u"] {

@@ -2,6 +2,7 @@
 
 use larch_membership::ProcessInfo;
 use larch_store::NewDelete;
+use larch_testkit::soak;
 use larch_types::DeleteRequestId;
 
 use super::*;
@@ -125,7 +126,7 @@ fn a_helper_processes_a_request_only_after_it_has_taken_over() {
 
 #[test]
 fn compactors_that_disagree_neither_lose_rows_nor_keep_deleted_ones() {
-    for seed in 0..20 {
+    for seed in soak::seeds(4, 200) {
         run(seed, async |world: World| {
             let mut pair = Pair::start(&world, ByteSize::bytes(0)).await;
             let id = pair.delete().await;

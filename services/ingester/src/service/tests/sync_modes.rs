@@ -1,6 +1,7 @@
 //! A log that is synced at intervals: a power loss takes only rows that were not synced.
 
 use futures_util::future::{Either, select};
+use larch_testkit::soak;
 use larch_wal::Dir;
 
 use super::uploads::{end, everywhere};
@@ -68,7 +69,7 @@ fn synced_rows_survive_a_power_loss() {
         })
         .0
     };
-    for seed in 0..4 {
+    for seed in soak::seeds(2, 20) {
         let mut calls = 0;
         while !crash_at(calls, seed) {
             calls += 1;
