@@ -9,6 +9,7 @@ use std::sync::mpsc::{SyncSender, sync_channel};
 
 use larch_testkit::http::{Client, DEADLINE, with_query};
 use larch_testkit::process::ServerProcess;
+use larch_testkit::soak;
 use larch_tests::{binary, lines_in, now, push_json};
 use larch_types::{Span, Timestamp};
 use rand::rngs::StdRng;
@@ -16,7 +17,6 @@ use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
 const SEED: u64 = 20_261_001;
-const ROUNDS: usize = 20;
 const CLIENTS: usize = 4;
 /// Maximum number of acknowledged pushes before the process is killed.
 const MOST_PUSHES: usize = 100;
@@ -55,12 +55,13 @@ struct Moment {
 }
 
 #[test]
-fn acknowledged_lines_survive_twenty_crashes_exactly_once() {
+fn acknowledged_lines_survive_crashes_exactly_once() {
     let folder = tempfile::tempdir().expect("a folder");
     let mut random = StdRng::seed_from_u64(SEED);
     let begin = now();
     let mut senders: Vec<Sender> = (0..CLIENTS).map(|id| Sender::new(id, begin)).collect();
-    for round in 0..ROUNDS {
+    let rounds: usize = soak::size(8, 20);
+    for round in 0..rounds {
         // Killed during the replay.
         if random.random_ratio(1, 4) {
             start(folder.path()).kill();
@@ -90,7 +91,7 @@ fn acknowledged_lines_survive_twenty_crashes_exactly_once() {
     }
     check_all(&larch, &senders, &format!("seed {SEED}, after every push was tried again"));
     let answered: usize = senders.iter().map(|sender| sender.acknowledged.len()).sum();
-    assert!(answered > ROUNDS, "{answered} pushes were answered in {ROUNDS} rounds");
+    assert!(answered > rounds, "{answered} pushes were answered in {rounds} rounds");
     larch.stop();
 }
 

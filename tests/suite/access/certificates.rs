@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use larch_client::{BlockingClient, ClientCertificate, ClientOptions, Retries, TlsOptions};
-use larch_testkit::certificates::TestAuthority;
+use larch_testkit::certificates::{TestAuthority, TestCertificate};
 use larch_testkit::http::build_request;
 use larch_testkit::process::{ServerProcess, with_config};
 use larch_tests::{Cluster, PUSH, binary, call_grpc_with_tls, node, now, push_request};
@@ -202,7 +202,7 @@ fn changed_files_replace_the_old_ones_unless_they_are_broken() {
     let larch = &server.larch;
 
     let certificate = old.read("node");
-    let key = KeyPair::generate().expect("a key").serialize_pem();
+    let key = TestCertificate::self_signed(&[]).key;
     let (certificate, _) = certificate.split_once("-----BEGIN PRIVATE").expect("a key");
     old.write("node", &format!("{certificate}{key}"));
     for files in ["http_tls", "grpc_tls"] {

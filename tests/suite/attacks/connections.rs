@@ -4,14 +4,15 @@ use std::io::Write;
 use std::net::SocketAddr;
 
 use larch_testkit::http::{DEADLINE, open};
+use larch_testkit::soak;
 use rustix::process::{Resource, getrlimit, setrlimit};
 
-use super::{Scale, withstand};
+use super::withstand;
 
 #[test]
 fn idle_grpc_connections() {
-    let descriptors = Scale::of_environment().pick(256, 1_024);
-    withstand("idle gRPC connections", Some(descriptors as u64), |larch, _| {
+    let descriptors: u64 = soak::size(256, 1_024);
+    withstand("idle gRPC connections", Some(descriptors), |larch, _| {
         raise_own_limit();
         let logged = larch.log.iter().find(|line| line.contains("serving gRPC")).cloned();
         let line = logged.unwrap_or_else(|| larch.wait_for_line("serving gRPC"));

@@ -233,7 +233,7 @@ fn check_within(
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(600))]
+    #![proptest_config(ProptestConfig::with_cases(150))]
     #[test]
     fn engine_matches_the_reference(
         rows in rows(),

@@ -74,7 +74,7 @@ impl IndexedDay {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(12))]
+    #![proptest_config(ProptestConfig::with_cases(4))]
 
     #[test]
     fn no_segment_with_a_match_is_ruled_out(

@@ -154,7 +154,7 @@ impl<'a> Checker<'a> {
                 first_time: Timestamp::from_nanos(times[run.start as usize]),
                 last_time: Timestamp::from_nanos(times[run.range().end - 1]),
             };
-            let line_bytes =
+            let line_bytes: u64 =
                 chunk.lengths(&mut self.decoder)?[run.range()].iter().map(|len| u64::from(*len)).sum();
             if finder.place(run.stream, &span)?.line_bytes.is_some_and(|recorded| recorded != line_bytes) {
                 return Err(

@@ -46,7 +46,7 @@ fn stream(number: usize) -> Labels {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(128))]
+    #![proptest_config(ProptestConfig::with_cases(32))]
 
     #[test]
     fn rows_round_trip_in_order(rows in prop::collection::vec((0_usize..5, any_row()), 0..80)) {

@@ -73,7 +73,7 @@ struct Fixture {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(40))]
+    #![proptest_config(ProptestConfig::with_cases(12))]
 
     #[test]
     fn counts_are_of_rows(

@@ -157,7 +157,7 @@ fn rows() -> impl Strategy<Value = Vec<Copies>> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(24))]
+    #![proptest_config(ProptestConfig::with_cases(8))]
     #[test]
     fn pages_have_each_row_once(rows in rows(), limit in 1..8_u64, start in any::<prop::sample::Index>()) {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();

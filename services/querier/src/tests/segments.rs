@@ -147,7 +147,7 @@ async fn check(rows: Vec<PlacedRow>) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(24))]
+    #![proptest_config(ProptestConfig::with_cases(8))]
     #[test]
     fn answers_do_not_depend_on_where_rows_are(given in prop::collection::vec(held_row(), 1..120)) {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();

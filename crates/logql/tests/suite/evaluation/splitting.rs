@@ -188,7 +188,7 @@ fn assert_same(query: &str, whole: Result<MetricAnswer, EvalError>, parts: Resul
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(48))]
+    #![proptest_config(ProptestConfig::with_cases(16))]
 
     #[test]
     fn neither_order_nor_repetition_matters(

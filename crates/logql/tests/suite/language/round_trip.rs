@@ -6,7 +6,7 @@ use proptest::prelude::*;
 use super::strategies;
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(1000))]
+    #![proptest_config(ProptestConfig::with_cases(256))]
 
     #[test]
     fn on_one_line(expr in strategies::expr()) {

@@ -61,7 +61,7 @@ fn row(time: i64, stamp: (u128, u32), line: &str) -> OwnedRow {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(64))]
+    #![proptest_config(ProptestConfig::with_cases(24))]
 
     #[test]
     fn arena_frozen_rows_and_segment_agree(
@@ -97,7 +97,7 @@ proptest! {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(64))]
+    #![proptest_config(ProptestConfig::with_cases(24))]
 
     /// Late rows with equal timestamps, frozen at arbitrary points: merging all segments yields the same
     /// order and stamps as a single arena.

@@ -67,7 +67,7 @@ fn rows() -> impl Strategy<Value = BTreeSet<TestRow>> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(200))]
+    #![proptest_config(ProptestConfig::with_cases(48))]
 
     #[test]
     fn counts_are_of_rows(

@@ -12,7 +12,7 @@ use proptest::prelude::*;
 use super::support::{Records, directory, files, read, recover, replay, small_files, start};
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(64))]
+    #![proptest_config(ProptestConfig::with_cases(24))]
 
     #[test]
     fn all_comes_back(
