@@ -102,7 +102,12 @@ impl StoreClient {
         let mut metas: Vec<ObjectMeta> = Vec::new();
         let sorts = self.backing.lists_in_order();
         while let Some(meta) = found.next().await {
-            metas.push(meta?);
+            let meta = meta?;
+            // Azurite ignores the offset. Without this check, a caller would get the first page for ever.
+            if offset.is_some_and(|offset| meta.location <= *offset) {
+                continue;
+            }
+            metas.push(meta);
             // One more object than requested tells whether there are more. Without sorting, all objects must be read.
             if metas.len() > limit && sorts {
                 break;
