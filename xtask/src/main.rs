@@ -25,6 +25,7 @@ mod schemathesis;
 #[cfg(test)]
 mod scratch;
 mod soak;
+mod stores;
 mod tidy;
 mod tree;
 mod ui;
@@ -140,6 +141,7 @@ fn run(args: &[String]) -> Result<bool, Failure> {
             reject_arguments(command, rest)?;
             let root = find_root()?;
             Ok(peers::run(&root)?
+                && stores::run(&root)?
                 && mcp::run(&root)?
                 && schemathesis::run(&root)?
                 && oidc::run(&root)?

@@ -4,8 +4,9 @@
 //! - [`process`] and [`http`]: run a built binary and talk to it
 //! - [`recorded`]: compare responses with those recorded from Loki
 //! - [`settings`]: checks for every block of the configuration
-//! - [`jwt`]: signed tokens
+//! - [`jwt`] and [`certificates`]: signed tokens, and certificates for TLS
 //! - [`fuzz`]: mutation testing for parsers
+//! - [`soak`]: few cases in `cargo test`, and many in `cargo xtask soak`
 //!
 //! ```
 //! use std::time::Duration;
@@ -32,3 +33,4 @@ pub mod process;
 pub mod recorded;
 pub mod settings;
 pub mod sim;
+pub mod soak;

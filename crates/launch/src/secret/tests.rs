@@ -1,6 +1,7 @@
 use larch_store::{Backing, StoreOptions};
 use larch_telemetry::Registry;
 use larch_testkit::sim::{World, run};
+use larch_testkit::soak;
 
 use super::*;
 
@@ -32,7 +33,7 @@ fn keys(secrets: &Secrets) -> Vec<String> {
 
 #[test]
 fn processes_that_start_together_agree_on_one_secret() {
-    for seed in 0..30 {
+    for seed in soak::seeds(10, 300) {
         run(seed, async |world| {
             world.store.set_latency(Duration::from_millis(50));
             world.store.refuse(100);

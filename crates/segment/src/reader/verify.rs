@@ -150,7 +150,8 @@ impl<'a> Checker<'a> {
                 first_time: Timestamp::from_nanos(times[run.start as usize]),
                 last_time: Timestamp::from_nanos(times[run.range().end - 1]),
             };
-            let line_bytes = chunk.lengths()?[run.range()].iter().map(|len| u64::from(*len)).sum();
+            let line_bytes: u64 =
+                chunk.lengths()?[run.range()].iter().map(|len| u64::from(*len)).sum();
             if finder.place(run.stream, &span)?.line_bytes.is_some_and(|recorded| recorded != line_bytes) {
                 return Err(
                     Corrupt::new(Section::LineBytes, "bytes of a stream do not match its lines").into()

@@ -76,7 +76,7 @@ struct Versioned<T> {
 pub enum InvalidDeleteDocument {
     #[error(transparent)]
     Json(#[from] serde_json::Error),
-    #[error("it has version {0}, but this program only reads version {VERSION}")]
+    #[error("it has version {0}, but this program reads only version {VERSION}: use the build of Larch that wrote it")]
     Version(u32),
     #[error(transparent)]
     Query(#[from] larch_logql::ParseError),
@@ -93,15 +93,13 @@ pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, InvalidDele
 }
 
 /// Fails only for a document of another version, whatever its other fields are.
-pub(super) fn check_version(bytes: &[u8]) -> Result<(), String> {
+pub(super) fn check_version(bytes: &[u8]) -> Result<(), InvalidDeleteDocument> {
     #[derive(Deserialize)]
     struct Head {
         version: u32,
     }
     match serde_json::from_slice(bytes) {
-        Ok(Head { version }) if version != VERSION => Err(format!(
-            "it has version {version}, but this program reads only version {VERSION}: use the build of Larch that wrote it"
-        )),
+        Ok(Head { version }) if version != VERSION => Err(InvalidDeleteDocument::Version(version)),
         Ok(_) | Err(_) => Ok(()),
     }
 }
