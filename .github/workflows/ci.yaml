@@ -11,8 +11,9 @@ permissions:
   contents: read
 
 concurrency:
-  group: ${{ github.ref }}
-  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+  group: ${{ github.workflow }}-${{ github.ref }}
+  # A cancelled release could be half published.
+  cancel-in-progress: ${{ github.ref_type != 'tag' }}
 
 defaults:
   run:
@@ -20,16 +21,28 @@ defaults:
 
 jobs:
   check:
+    name: ${{ matrix.name }}
+    strategy:
+      fail-fast: false
+      matrix:
+        # The steps after `build` use its binaries.
+        include:
+          - { name: lints, steps: format tidy deny clippy, cache: lints, saves-cache: true }
+          - { name: tests, steps: build tests metric-names, cache: build, saves-cache: true }
+          - { name: web interface, steps: build interface, cache: build, saves-cache: false }
+          - { name: deployment and examples, steps: build applications deploy, cache: build, saves-cache: false }
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 60
     steps:
       - uses: actions/checkout@v5
         with: { persist-credentials: false }
-      # .ci/run installs its tools with micromamba.
-      - uses: mamba-org/setup-micromamba@v2
-        with: { init-shell: none }
-      - run: .ci/run
+      - uses: ./.github/actions/setup
+        with:
+          cache: ${{ matrix.cache }}
+          saves-cache: ${{ matrix.saves-cache }}
+      - run: .ci/run ${{ matrix.steps }}
 
+  # Uses no cache, so that a release contains only what this run compiles.
   build:
     if: github.ref_type == 'tag'
     needs: check
@@ -44,6 +57,7 @@ jobs:
       - uses: actions/checkout@v5
         with: { persist-credentials: false }
       - uses: azure/setup-helm@v4
+      - run: cargo install --locked cargo-cyclonedx@0.5.10
       - name: Compare the tag with the version
         run: grep -Fx "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
       # Binaries need the glibc that they were built with, or a later one. That of the runner is too new for many servers.

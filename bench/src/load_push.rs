@@ -7,12 +7,13 @@ use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
+use clap::builder::RangedU64ValueParser;
+use clap::value_parser;
 use larch_client::{BlockingClient, ClientError, PushFormat};
 use prost::encoding::encode_varint;
 
 use crate::Result;
 use crate::bodies::put_stream;
-use crate::flags::Flags;
 use crate::server::with_clients;
 
 /// Timeout of one push.
@@ -22,17 +23,30 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 const LINE_BYTES: usize = 100;
 
 /// Larger values are probably mistakes. Each client is a thread.
-const MAX_CLIENTS: usize = 1024;
+const MAX_CLIENTS: u64 = 1024;
 const MAX_PUSHES: u64 = 100_000_000;
-const MAX_BYTES: usize = 1 << 20;
+const MAX_BYTES: u64 = 1 << 20;
 
+#[derive(clap::Parser)]
 pub(crate) struct Options {
+    /// The server
+    #[arg(long, value_name = "IP:PORT", default_value = "127.0.0.1:3100")]
     address: SocketAddr,
+    /// Concurrent clients
+    #[arg(long, value_name = "N", default_value_t = 64, value_parser = up_to(MAX_CLIENTS))]
     clients: usize,
+    /// Active streams
+    #[arg(long, value_name = "N", default_value_t = 10_000, value_parser = value_parser!(u64).range(1..))]
     streams: u64,
+    /// Pushes of all clients together
+    #[arg(long, value_name = "N", default_value_t = 100_000)]
+    #[arg(value_parser = value_parser!(u64).range(1..=MAX_PUSHES))]
     pushes: u64,
-    /// Total length of the lines in a push.
+    /// Total length of the lines in a push
+    #[arg(long, value_name = "N", default_value_t = 1000, value_parser = up_to(MAX_BYTES))]
     bytes: usize,
+    /// The tenant to push to
+    #[arg(long, value_name = "NAME", default_value = "load", value_parser = parse_tenant)]
     tenant: String,
 }
 
@@ -44,33 +58,15 @@ struct ClientReport {
     first_error: Option<String>,
 }
 
-pub(crate) fn parse(arguments: &[&str]) -> Result<Options> {
-    let mut flags = Flags::parse(arguments)?;
-    let options = Options {
-        address: flags.take("--address")?.unwrap_or(SocketAddr::from(([127, 0, 0, 1], 3100))),
-        clients: flags.take("--clients")?.unwrap_or(64),
-        streams: flags.take("--streams")?.unwrap_or(10_000),
-        pushes: flags.take("--pushes")?.unwrap_or(100_000),
-        bytes: flags.take("--bytes")?.unwrap_or(1000),
-        tenant: flags.take("--tenant")?.unwrap_or_else(|| "load".to_owned()),
-    };
-    flags.finish()?;
-    if !options.tenant.bytes().all(|byte| byte.is_ascii_alphanumeric()) {
+fn up_to(most: u64) -> RangedU64ValueParser<usize> {
+    RangedU64ValueParser::new().range(1..=most)
+}
+
+fn parse_tenant(name: &str) -> Result<String> {
+    if !name.bytes().all(|byte| byte.is_ascii_alphanumeric()) {
         return Err("the tenant may only have letters and digits".into());
     }
-    let Options { clients, streams, pushes, bytes, .. } = options;
-    let is_bounded = (1..=MAX_CLIENTS).contains(&clients)
-        && streams > 0
-        && (1..=MAX_PUSHES).contains(&pushes)
-        && (1..=MAX_BYTES).contains(&bytes);
-    if !is_bounded {
-        return Err(format!(
-            "all numbers must be at least 1, and at most {MAX_CLIENTS} clients, {MAX_PUSHES} pushes and \
-             {MAX_BYTES} bytes"
-        )
-        .into());
-    }
-    Ok(options)
+    Ok(name.to_owned())
 }
 
 /// Fails if the server rejects a push.
@@ -165,7 +161,13 @@ fn snappy_block(bytes: &[u8]) -> Vec<u8> {
 
 #[cfg(test)]
 mod tests {
+    use clap::Parser;
+
     use super::*;
+
+    fn parse(arguments: &[&str]) -> Result<Options> {
+        Ok(Options::try_parse_from([&["load-push"], arguments].concat())?)
+    }
 
     #[test]
     fn parses_arguments() {

@@ -8,10 +8,10 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
+use clap::value_parser;
 use larch_client::{BlockingClient, Client, ClientError, PushFormat, Query, TimeRange, VolumeQuery};
 
 use crate::Result;
-use crate::flags::Flags;
 use crate::server::{connect, with_clients};
 use crate::usage::{UsageTable, count_files, sum};
 
@@ -44,19 +44,31 @@ const READS: [(&str, Read); 9] = [
     ("query: newest again", Read::Rows(ALL_APPS)),
 ];
 
+#[derive(clap::Args)]
 pub(crate) struct Options {
+    /// The server
+    #[arg(long, value_name = "IP:PORT")]
     address: SocketAddr,
+    /// The server's process
+    #[arg(long)]
     pid: u32,
-    /// The directory of the server's objects.
+    /// The directory of the server's objects
+    #[arg(long, value_name = "DIR")]
     data: PathBuf,
+    /// Number of tenants
+    #[arg(long, value_name = "N", default_value_t = 10_000, value_parser = value_parser!(u64).range(1..))]
     tenants: u64,
-    /// Lines per tenant and hour.
+    /// Lines per tenant and hour
+    #[arg(long, value_name = "N", default_value_t = 10, value_parser = value_parser!(u64).range(1..))]
     lines: u64,
-    /// If above 0, there is one tenant with this many streams.
+    /// If above 0, there is one tenant with this many streams
+    #[arg(long, value_name = "N", default_value_t = 0)]
     streams: u64,
-    /// Number of hours to push.
+    /// Number of hours to push
+    #[arg(long, value_name = "N", default_value_t = 3, value_parser = value_parser!(u64).range(1..))]
     rounds: u64,
-    /// Only queries the rows that an earlier run has pushed, starting at this second.
+    /// Only query the rows that an earlier run has pushed, starting at this second
+    #[arg(long, value_name = "SECOND")]
     query_since: Option<u64>,
 }
 
@@ -74,25 +86,6 @@ enum Read {
     Metric(&'static str),
     Volume,
     Stats,
-}
-
-pub(crate) fn parse(arguments: &[&str]) -> Result<Options> {
-    let mut flags = Flags::parse(arguments)?;
-    let options = Options {
-        address: flags.require("--address")?,
-        pid: flags.require("--pid")?,
-        data: flags.require("--data")?,
-        tenants: flags.take("--tenants")?.unwrap_or(10_000),
-        lines: flags.take("--lines")?.unwrap_or(10),
-        streams: flags.take("--streams")?.unwrap_or(0),
-        rounds: flags.take("--rounds")?.unwrap_or(3),
-        query_since: flags.take("--query-since")?,
-    };
-    flags.finish()?;
-    if options.tenants == 0 || options.lines == 0 || options.rounds == 0 {
-        return Err("`--tenants`, `--lines` and `--rounds` must be at least 1".into());
-    }
-    Ok(options)
 }
 
 /// Fails if the server rejects a request.

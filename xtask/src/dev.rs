@@ -24,29 +24,17 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 const READY_TIMEOUT: Duration = Duration::from_secs(1);
 
-#[derive(Debug, PartialEq, Eq)]
+#[derive(clap::Args)]
 pub(crate) struct Options {
+    /// Run each role in its own processes, with a local S3 server
+    #[arg(long)]
     pub(crate) cluster: bool,
+    /// Build without optimizations
+    #[arg(long)]
     pub(crate) debug: bool,
-    pub(crate) stop_after: Option<Duration>,
-}
-
-pub(crate) fn parse(args: &[String]) -> Result<Options, Failure> {
-    let mut options = Options { cluster: false, debug: false, stop_after: None };
-    let mut args = args.iter();
-    while let Some(arg) = args.next() {
-        match arg.as_str() {
-            "--cluster" => options.cluster = true,
-            "--debug" => options.debug = true,
-            "--for" => {
-                let seconds = args.next().and_then(|text| text.parse().ok());
-                let seconds = seconds.ok_or_else(|| Failure::new("`--for` needs a number of seconds"))?;
-                options.stop_after = Some(Duration::from_secs(seconds));
-            }
-            other => return Err(Failure::new(format!("unknown argument of `dev`: `{other}`"))),
-        }
-    }
-    Ok(options)
+    /// Stop after this time, not on Ctrl-C
+    #[arg(long = "for")]
+    pub(crate) seconds: Option<u64>,
 }
 
 pub(crate) fn run(root: &Path, options: &Options) -> Result<(), Failure> {
@@ -63,7 +51,8 @@ pub(crate) fn run(root: &Path, options: &Options) -> Result<(), Failure> {
     // signal.
     command.arg(format!("-server.http-listen-port={port}")).current_dir(&folder.path).process_group(0);
     let mut server = command.spawn().map_err(|e| Failure::because("start larch", e))?;
-    let outcome = watch(&mut server, port, &folder.path, options.stop_after, &interrupted);
+    let stop_after = options.seconds.map(Duration::from_secs);
+    let outcome = watch(&mut server, port, &folder.path, stop_after, &interrupted);
     let status = stop(&mut server, STOP_BUDGET)?;
     outcome?;
     println!("larch stopped: {status}");
@@ -186,25 +175,9 @@ mod tests {
 
     use super::*;
 
-    fn options(args: &[&str]) -> Result<Options, String> {
-        let args: Vec<String> = args.iter().map(|arg| (*arg).to_owned()).collect();
-        parse(&args).map_err(|failure| failure.to_string())
-    }
-
     /// Starts a process that waits for input.
     fn start_waiting(program: &str, args: &[&str]) -> Child {
         Command::new(program).args(args).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap()
-    }
-
-    #[test]
-    fn parses_options() {
-        let given = options(&["--for", "5", "--debug", "--cluster"]);
-        let all = Options { cluster: true, debug: true, stop_after: Some(Duration::from_secs(5)) };
-        assert_eq!(given, Ok(all));
-        assert_eq!(options(&[]), Ok(Options { cluster: false, debug: false, stop_after: None }));
-        assert_eq!(options(&["--for"]), Err("`--for` needs a number of seconds".to_owned()));
-        assert_eq!(options(&["--for", "soon"]), Err("`--for` needs a number of seconds".to_owned()));
-        assert_eq!(options(&["-x"]), Err("unknown argument of `dev`: `-x`".to_owned()));
     }
 
     #[test]

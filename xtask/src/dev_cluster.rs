@@ -23,8 +23,8 @@ pub(crate) fn run(root: &Path, options: &Options) -> Result<(), Failure> {
     }
     let folder = workspace(root)?.target.join(if options.debug { "debug" } else { "release" });
     let mut command = Command::new(folder.join("dev-cluster"));
-    if let Some(limit) = options.stop_after {
-        command.arg(limit.as_secs().to_string());
+    if let Some(seconds) = options.seconds {
+        command.arg(seconds.to_string());
     }
     Err(Failure::because("start the cluster", command.exec()))
 }

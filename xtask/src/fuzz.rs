@@ -6,16 +6,22 @@ use crate::failure::Failure;
 use crate::repository::cargo;
 use crate::tidy::fuzz_targets::functions;
 
-const USAGE: &str = "usage: cargo xtask fuzz [TARGET] [--seconds N]";
-
-const DEFAULT_SECONDS: u32 = 300;
-
 /// An input that takes longer or needs more memory is a finding. The budget of a template takes seconds in this build.
 const LIMITS: [&str; 2] = ["-timeout=60", "-rss_limit_mb=1024"];
 
+#[derive(clap::Args)]
+pub(crate) struct Options {
+    /// Only this target: `parse` runs `fuzz_parse`
+    target: Option<String>,
+    /// The time for each target
+    // For libFuzzer, 0 means forever.
+    #[arg(long, value_name = "N", default_value_t = 300, value_parser = clap::value_parser!(u32).range(1..))]
+    seconds: u32,
+}
+
 /// Returns whether no target found anything.
-pub(crate) fn run(root: &Path, arguments: &[String]) -> Result<bool, Failure> {
-    let (chosen, seconds) = parse(arguments)?;
+pub(crate) fn run(root: &Path, options: &Options) -> Result<bool, Failure> {
+    let Options { target: chosen, seconds } = options;
     let mut targets: Vec<String> = functions(root)?.into_iter().map(|function| function.target).collect();
     targets.sort();
     if let Some(chosen) = chosen {
@@ -25,8 +31,8 @@ pub(crate) fn run(root: &Path, arguments: &[String]) -> Result<bool, Failure> {
         targets = vec![chosen.to_owned()];
     }
     // Sanitizers need a nightly compiler, and find little in safe Rust.
-    let options = ["--dev", "--sanitizer", "none", "all"];
-    let build = cargo(root).args(["fuzz", "build"]).args(options).status();
+    let build_flags = ["--dev", "--sanitizer", "none", "all"];
+    let build = cargo(root).args(["fuzz", "build"]).args(build_flags).status();
     if !build.map_err(|e| Failure::because("start cargo", e))?.success() {
         return Err(Failure::new(
             "cannot build fuzz/: it needs a C++ compiler and `cargo install cargo-fuzz`",
@@ -38,7 +44,7 @@ pub(crate) fn run(root: &Path, arguments: &[String]) -> Result<bool, Failure> {
         let corpus = format!("{folder}/corpus");
         let mut command = cargo(root);
         command.env("LARCH_FUZZ_TARGET", &target).env("LARCH_FUZZ_SEEDS", &folder);
-        command.args(["fuzz", "run"]).args(options).args([&corpus, "--"]).args(LIMITS);
+        command.args(["fuzz", "run"]).args(build_flags).args([&corpus, "--"]).args(LIMITS);
         command.args([format!("-dict={folder}/dictionary"), format!("-artifact_prefix={folder}/")]);
         command.arg(format!("-max_total_time={seconds}"));
         if !command.status().map_err(|e| Failure::because("start cargo", e))?.success() {
@@ -49,18 +55,4 @@ pub(crate) fn run(root: &Path, arguments: &[String]) -> Result<bool, Failure> {
         println!("fuzz: an input in {folder} fails");
     }
     Ok(failed.is_empty())
-}
-
-fn parse(arguments: &[String]) -> Result<(Option<&str>, u32), Failure> {
-    let arguments = Vec::from_iter(arguments.iter().map(String::as_str));
-    let (rest, seconds) = match &arguments[..] {
-        // For libFuzzer, 0 means forever.
-        [rest @ .., "--seconds", seconds] => (rest, seconds.parse().ok().filter(|seconds| *seconds > 0)),
-        rest => (rest, Some(DEFAULT_SECONDS)),
-    };
-    match (rest, seconds) {
-        ([], Some(seconds)) => Ok((None, seconds)),
-        ([target], Some(seconds)) if !target.starts_with('-') => Ok((Some(target), seconds)),
-        _ => Err(Failure::new(USAGE)),
-    }
 }

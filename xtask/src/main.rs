@@ -20,10 +20,10 @@ mod oidc;
 mod panels;
 mod peers;
 mod repository;
-mod rust_text;
 #[cfg(test)]
 mod scratch;
 mod soak;
+mod syntax;
 mod tidy;
 mod tree;
 mod ui;
@@ -31,71 +31,102 @@ mod ui;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
+use clap::Parser;
+
 use crate::failure::Failure;
 
-const HELP: &str = "\
-cargo xtask COMMAND
-
-  tidy    check dependencies between crates, manifests, module docs, file sizes, module cycles,
-          banned phrases, paths in docs, fuzz targets, metric names and the age of the web interface
-  ci [STEP...]
-          run these steps of CI, or all, in this order: format, tidy, deny, build, tests, metric-names,
-          interface, applications, deploy, clippy
-  ui      build the web interface in ui/ into crates/ui/assets; it needs Node.js
-  dev     build larch and run it with a temporary directory on a free port
-            --cluster        run each role in its own processes, with a local S3 server
-            --debug          build without optimizations
-            --for SECONDS    stop after this time, not on Ctrl-C
-  image   compile Larch and build the container image
-            --profile NAME   use this cargo profile, not dist
-            --binaries DIR   use larch, larch-sql, larch-agent, larchctl and larch-bucket of this directory
-            --tag NAME:TAG   name of the image, not larch:VERSION
-  release build the archive for Linux on this processor, its SBOM, the image, the chart and their checksums
-          in target/artifacts; takes the options of image
-  kubernetes
-          build the image, install the chart into the cluster that KUBECONFIG names, and walk it
-          through its life under load; also takes the options of image
-            --steps FIRST..LAST  only these, or one, of: defaults, agent, events, agent-key, bucket, replicas,
-                                 cluster, restarts, more, fewer, mistakes, lost-disk, tls, access, old-disks,
-                                 new-disks, single
-            --load COMMAND       brings the image to the nodes: 'docker push', 'kind load docker-image'
-            --previous NAME:TAG  image of an earlier commit, to upgrade from and to go back to
-            --minio NAME:TAG     another image of MinIO, the S3 server of the test
-            --busybox NAME:TAG   another image of BusyBox, for the pods whose logs the agent reads
-  deploy-check
-          check the Helm chart, manifests, alerts, the Terraform module and the workflows with the installed tools
-            --write          render k8s/ first
-  soak    run long versions of the tests: segment filters, random histories of rows, many clients,
-          random SQL, store outages, hostile requests, and overlapping faults in network namespaces
-            network          only the last one; it needs root, ip, nft and minio
-            network --debug  the same with debug binaries and a light load
-            upgrade PATH     only a rolling upgrade from the older larch at PATH; also with --debug
-  fuzz [TARGET]
-          run one coverage-guided fuzz target, or all; it needs cargo-fuzz and a C++ compiler
-            --seconds N      for each target, not 300
-  peers   run rules against Prometheus and Alertmanager, the Python client of MCP against larchctl,
-          and tokens and logins against oidc-provider, if they are installed, and then panels
-  agent [LARCH LARCH-AGENT]
-          let larch-agent read from podman, the journal, rsyslog and logrotate, if they are installed;
-          peers includes it; LARCH and LARCH-AGENT are binaries to use instead of debug builds
-  clients [LARCH [NAME...]]
-          let the installed clients of Seq, Elasticsearch, Loki and OTLP deliver through rate limits and crashes;
-          peers includes it; LARCH is a binary to use instead of a debug build, and NAME one of the clients
-  duckdb [LARCH LARCH-SQL]
-          compare SQL with DuckDB, and let it and pyarrow read our Parquet and Arrow, if they are installed;
-          peers includes it; LARCH and LARCH-SQL are binaries to use instead of debug builds
-  keycloak [LARCH]
-          set up Keycloak as the docs say, if kc.sh is in PATH, and use its logins and tokens;
-          peers includes it; LARCH is a binary to use instead of a debug build
-  panels [LARCH]
-          let Prometheus scrape a cluster under load, and run the query of every panel;
-          LARCH is a binary to use instead of a debug build
-  help    print this page
-";
+/// Development commands of Larch.
+#[derive(Parser)]
+#[command(name = "cargo xtask", bin_name = "cargo xtask")]
+enum Command {
+    /// Check the rules of the repository
+    ///
+    /// These cover dependencies between crates, manifests, module docs, lengths of files and functions, module cycles,
+    /// banned phrases, assignments of tuples, public error types, paths in docs, fuzz targets, metric names and the age
+    /// of the web interface.
+    Tidy,
+    /// Run the steps of CI
+    Ci {
+        /// Only these of: format, tidy, deny, build, tests, metric-names, interface, applications, deploy, clippy
+        #[arg(value_name = "STEP")]
+        steps: Vec<String>,
+    },
+    /// Build the web interface in ui/ into crates/ui/assets; it needs Node.js
+    Ui,
+    /// Build larch and run it with a temporary directory on a free port
+    Dev(dev::Options),
+    /// Compile Larch and build the container image; it needs cargo-cyclonedx
+    Image(deploy::image::Options),
+    /// Build the files of a release in target/artifacts
+    ///
+    /// These are the archive for Linux on this processor, its SBOM, the image, the chart and their checksums.
+    Release(deploy::image::Options),
+    /// Build the image, install the chart into the cluster that KUBECONFIG names, and walk it through its life under load
+    Kubernetes(deploy::kubernetes::Options),
+    /// Check the Helm chart, manifests, alerts, the Terraform module and the workflows with the installed tools
+    DeployCheck {
+        /// Render k8s/ first
+        #[arg(long)]
+        write: bool,
+    },
+    /// Run long versions of the tests
+    ///
+    /// These cover segment filters, random histories of rows, many clients, random SQL, store outages, hostile
+    /// requests, and overlapping faults in network namespaces.
+    Soak {
+        #[command(subcommand)]
+        only: Option<soak::Part>,
+    },
+    /// Run the coverage-guided fuzz targets; it needs cargo-fuzz and a C++ compiler
+    Fuzz(fuzz::Options),
+    /// Run Larch against the real programs that are installed
+    ///
+    /// Runs rules against Prometheus and Alertmanager, the Python client of MCP against larchctl, and tokens and logins
+    /// against oidc-provider. Then runs keycloak, clients, agent, duckdb and panels.
+    Peers,
+    /// Let larch-agent read from Docker, podman, the journal, rsyslog and logrotate, if they are installed
+    Agent {
+        /// A binary to use instead of a debug build
+        #[arg(requires = "larch_agent", value_parser = find_binary)]
+        larch: Option<PathBuf>,
+        /// The binary of the agent, if LARCH is given
+        #[arg(value_parser = find_binary)]
+        larch_agent: Option<PathBuf>,
+    },
+    /// Let the installed clients of Seq, Elasticsearch, Loki and OTLP deliver through rate limits and crashes
+    Clients {
+        /// A binary to use instead of a debug build
+        #[arg(value_parser = find_binary)]
+        larch: Option<PathBuf>,
+        /// Only these clients
+        #[arg(value_name = "NAME", value_parser = clients::names())]
+        names: Vec<String>,
+    },
+    /// Compare SQL with DuckDB, and let it and pyarrow read our Parquet and Arrow, if they are installed
+    Duckdb {
+        /// A binary to use instead of a debug build
+        #[arg(requires = "larch_sql", value_parser = find_binary)]
+        larch: Option<PathBuf>,
+        /// The binary of the SQL engine, if LARCH is given
+        #[arg(value_parser = find_binary)]
+        larch_sql: Option<PathBuf>,
+    },
+    /// Set up Keycloak as the docs say, if kc.sh is in PATH, and use its logins and tokens
+    Keycloak {
+        /// A binary to use instead of a debug build
+        #[arg(value_parser = find_binary)]
+        larch: Option<PathBuf>,
+    },
+    /// Let Prometheus scrape a cluster under load, and run the query of every panel
+    Panels {
+        /// A binary to use instead of a debug build, with larch-agent beside it
+        #[arg(value_parser = find_binary)]
+        larch: Option<PathBuf>,
+    },
+}
 
 fn main() -> ExitCode {
-    let args: Vec<String> = std::env::args().skip(1).collect();
-    match run(&args) {
+    match run(Command::parse()) {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::FAILURE,
         Err(failure) => {
@@ -106,67 +137,82 @@ fn main() -> ExitCode {
 }
 
 /// Returns false if a check or test failed.
-fn run(args: &[String]) -> Result<bool, Failure> {
-    let (command, rest) = match args {
-        [] => ("help", args),
-        [command, rest @ ..] => (command.as_str(), rest),
-    };
+fn run(command: Command) -> Result<bool, Failure> {
+    let root = &repository::find_root(Path::new("."))?;
     match command {
-        "help" | "-h" | "--help" => {
-            print!("{HELP}");
-            Ok(true)
-        }
-        "tidy" => {
-            reject_arguments(command, rest)?;
-            tidy::run(&find_root()?)
-        }
-        "ci" => ci::run(&find_root()?, rest),
-        "ui" => {
-            reject_arguments(command, rest)?;
-            ui::run(&find_root()?)
-        }
-        "image" => deploy::image::run(&find_root()?, rest),
-        "release" => deploy::release::run(&find_root()?, rest),
-        "kubernetes" => deploy::kubernetes::run(&find_root()?, rest),
-        "agent" => agent::run(&find_root()?, rest),
-        "clients" => clients::run(&find_root()?, rest),
-        "duckdb" => duckdb::run(&find_root()?, rest),
-        "keycloak" => oidc::run_keycloak(&find_root()?, rest),
-        "panels" => panels::run(&find_root()?, rest),
-        "deploy-check" => deploy::run(&find_root()?, rest),
-        "soak" => soak::run(&find_root()?, rest),
-        "fuzz" => fuzz::run(&find_root()?, rest),
-        "peers" => {
-            reject_arguments(command, rest)?;
-            let root = find_root()?;
-            Ok(peers::run(&root)?
-                && mcp::run(&root)?
-                && oidc::run(&root)?
-                && oidc::run_keycloak(&root, rest)?
-                && clients::run(&root, rest)?
-                && agent::run(&root, rest)?
-                && duckdb::run(&root, rest)?
-                && panels::run(&root, rest)?)
-        }
-        "dev" => {
-            let options = dev::parse(rest)?;
-            match options.cluster {
-                true => dev_cluster::run(&find_root()?, &options)?,
-                false => dev::run(&find_root()?, &options)?,
-            }
-            Ok(true)
-        }
-        _ => Err(Failure::new(format!("`{command}` is not a command; `cargo xtask help` lists them"))),
+        Command::Tidy => tidy::run(root),
+        Command::Ci { steps } => ci::run(root, &steps),
+        Command::Ui => ui::run(root),
+        Command::Dev(options) if options.cluster => dev_cluster::run(root, &options).map(|()| true),
+        Command::Dev(options) => dev::run(root, &options).map(|()| true),
+        Command::Image(options) => deploy::image::run(root, &options),
+        Command::Release(options) => deploy::release::run(root, &options),
+        Command::Kubernetes(options) => deploy::kubernetes::run(root, options),
+        Command::DeployCheck { write } => deploy::run(root, write),
+        Command::Soak { only } => soak::run(root, only),
+        Command::Fuzz(options) => fuzz::run(root, &options),
+        Command::Peers => run_peers(root),
+        Command::Agent { larch, larch_agent } => agent::run(root, larch.zip(larch_agent)),
+        Command::Clients { larch, names } => clients::run(root, larch, &names),
+        Command::Duckdb { larch, larch_sql } => duckdb::run(root, larch.zip(larch_sql)),
+        Command::Keycloak { larch } => oidc::run_keycloak(root, larch),
+        Command::Panels { larch } => panels::run(root, larch),
     }
 }
 
-fn reject_arguments(command: &str, rest: &[String]) -> Result<(), Failure> {
-    match rest {
-        [] => Ok(()),
-        [first, ..] => Err(Failure::new(format!("`{command}` takes no arguments, but got `{first}`"))),
-    }
+fn run_peers(root: &Path) -> Result<bool, Failure> {
+    Ok(peers::run(root)?
+        && mcp::run(root)?
+        && oidc::run(root)?
+        && oidc::run_keycloak(root, None)?
+        && clients::run(root, None, &[])?
+        && agent::run(root, None)?
+        && duckdb::run(root, None)?
+        && panels::run(root, None)?)
 }
 
-fn find_root() -> Result<PathBuf, Failure> {
-    repository::find_root(Path::new("."))
+/// The checks start their binaries in other folders.
+fn find_binary(path: &str) -> std::io::Result<PathBuf> {
+    std::path::absolute(path)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn parse(line: &str) -> Result<Command, clap::Error> {
+        Command::try_parse_from(["xtask"].into_iter().chain(line.split(' ')))
+    }
+
+    #[test]
+    fn accepts_valid_arguments() {
+        for line in [
+            "ci format build",
+            "dev --for 5 --debug --cluster",
+            "release --binaries compiled --tag a:b",
+            "kubernetes --tag a:b --steps agent..tls --load true",
+            "deploy-check --write",
+            "soak network --debug",
+            "fuzz parse --seconds 60",
+            "agent larch larch-agent",
+            "clients larch seqlog otlp-grpc",
+        ] {
+            assert!(parse(line).is_ok(), "{line}");
+        }
+    }
+
+    #[test]
+    fn refuses_invalid_arguments() {
+        for line in [
+            "tidy now",
+            "dev --for soon",
+            "soak --debug",
+            "fuzz --seconds 0",
+            "agent larch",
+            "duckdb larch",
+            "clients larch unknown",
+        ] {
+            assert!(parse(line).is_err(), "{line}");
+        }
+    }
 }

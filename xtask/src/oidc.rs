@@ -1,6 +1,6 @@
 //! Takes tokens from the npm package `oidc-provider` and from Keycloak, and logs in through their forms, if they are installed.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use crate::dev::{TemporaryFolder, build, free_port};
@@ -19,8 +19,8 @@ pub(crate) fn run(root: &Path) -> Result<bool, Failure> {
     run_script(&root.join("xtask/src/oidc_peer.mjs"), &build(root, true)?)
 }
 
-/// Returns false if a check of the script has failed. `args` may name the binary `larch`.
-pub(crate) fn run_keycloak(root: &Path, args: &[String]) -> Result<bool, Failure> {
+/// Returns false if a check of the script has failed. Without `larch`, it uses a debug build.
+pub(crate) fn run_keycloak(root: &Path, larch: Option<PathBuf>) -> Result<bool, Failure> {
     for program in ["kc.sh", "kcadm.sh", "node", "curl", "jq"] {
         let found =
             Command::new("sh").args(["-c", &format!("command -v {program}")]).stdout(Stdio::null()).status();
@@ -29,11 +29,7 @@ pub(crate) fn run_keycloak(root: &Path, args: &[String]) -> Result<bool, Failure
             return Ok(true);
         }
     }
-    let larch = match args {
-        [] => build(root, true)?,
-        [larch] => std::path::absolute(larch).map_err(|e| Failure::because(format!("find {larch}"), e))?,
-        _ => return Err(Failure::new("usage: cargo xtask keycloak [LARCH]")),
-    };
+    let larch = larch.map_or_else(|| build(root, true), Ok)?;
     run_script(&root.join("xtask/src/keycloak_peer.mjs"), &larch)
 }
 

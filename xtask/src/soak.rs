@@ -26,15 +26,31 @@ const SQL_STATEMENTS: &str = "20000";
 /// Duration of the faults in network namespaces, unless the variable is set already.
 const NETWORK_SECONDS: (&str, &str) = ("LARCH_SOAK_NETWORK_SECONDS", "600");
 
+#[derive(clap::Subcommand)]
+pub(crate) enum Part {
+    /// Only the faults in network namespaces; they need root, ip, nft and minio
+    Network {
+        /// Use debug binaries and a light load
+        #[arg(long)]
+        debug: bool,
+    },
+    /// Only a rolling upgrade from an older larch
+    Upgrade {
+        /// The older binary
+        path: String,
+        /// Use debug binaries
+        #[arg(long)]
+        debug: bool,
+    },
+}
+
 /// Returns whether all tests passed.
-pub(crate) fn run(root: &Path, arguments: &[String]) -> Result<bool, Failure> {
-    match Vec::from_iter(arguments.iter().map(String::as_str))[..] {
-        [] => all(root),
-        ["network"] => network(root, false),
-        ["network", "--debug"] => network(root, true),
-        ["upgrade", old] => upgrade(root, "--release", old),
-        ["upgrade", old, "--debug"] => upgrade(root, "--profile=dev", old),
-        _ => Err(Failure::new("usage: cargo xtask soak [network [--debug] | upgrade OLD_BINARY [--debug]]")),
+pub(crate) fn run(root: &Path, only: Option<Part>) -> Result<bool, Failure> {
+    match only {
+        None => all(root),
+        Some(Part::Network { debug }) => network(root, debug),
+        Some(Part::Upgrade { path, debug: false }) => upgrade(root, "--release", &path),
+        Some(Part::Upgrade { path, debug: true }) => upgrade(root, "--profile=dev", &path),
     }
 }
 

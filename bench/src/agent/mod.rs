@@ -16,7 +16,6 @@ use self::node::{NODE, Node, PODS};
 use self::surroundings::Surroundings;
 use crate::Result;
 use crate::bodies::MIB;
-use crate::flags::Flags;
 
 /// The job of `larch-agent --kubernetes`. The benchmark only adds the places of the API and the files.
 const RECIPE: &str = include_str!("../../../services/agent/src/sources/recipes/kubernetes.yaml");
@@ -31,6 +30,21 @@ const STEADY_LINES_PER_SECOND: u64 = 10_000;
 
 /// A collector that sends nothing for this long has failed.
 const PATIENCE: Duration = Duration::from_secs(60);
+
+#[derive(clap::Args)]
+pub(crate) struct Options {
+    /// A release binary of larch-agent
+    agent: String,
+    /// The backlog
+    #[arg(long, value_name = "N", default_value_t = 4_000_000)]
+    lines: u64,
+    /// The time at the steady rate
+    #[arg(long, value_name = "N", default_value_t = 30)]
+    seconds: u64,
+    /// A peer to measure too
+    #[arg(long, value_name = "BINARY")]
+    vlagent: Option<String>,
+}
 
 #[derive(Clone, Copy)]
 enum Collector<'a> {
@@ -47,19 +61,16 @@ struct Trial {
     folder: tempfile::TempDir,
 }
 
-pub(crate) fn run(binary: &str, arguments: &[&str]) -> Result<()> {
-    let mut flags = Flags::parse(arguments)?;
-    let rounds = flags.take::<u64>("--lines")?.unwrap_or(4_000_000).div_ceil(PODS);
-    let seconds: u64 = flags.take("--seconds")?.unwrap_or(30);
-    let vlagent: Option<String> = flags.take("--vlagent")?;
-    flags.finish()?;
+pub(crate) fn run(options: &Options) -> Result<()> {
+    let Options { agent: binary, lines, seconds, vlagent } = options;
+    let rounds = lines.div_ceil(PODS);
     let larch = [false, true].map(|parses_json| Collector::Larch { binary, parses_json });
     println!(
         "|collector|peak lines/s|lines per CPU second|peak MiB|cores at 10,000 lines/s|MiB at 10,000 lines/s|"
     );
     println!("|---|---|---|---|---|---|");
     for collector in larch.into_iter().chain(vlagent.as_deref().map(|binary| Collector::Vlagent { binary })) {
-        println!("|{}|{}|{}|", collector.name(), backlog(collector, rounds)?, steady(collector, seconds)?);
+        println!("|{}|{}|{}|", collector.name(), backlog(collector, rounds)?, steady(collector, *seconds)?);
     }
     Ok(())
 }

@@ -6,6 +6,7 @@
 mod encode;
 
 use std::net::SocketAddr;
+use std::num::NonZeroUsize;
 use std::time::Duration;
 
 use http_body_util::{BodyExt, Full};
@@ -16,7 +17,6 @@ use tonic::transport::Channel;
 use tower::ServiceExt;
 
 use crate::Result;
-use crate::flags::Flags;
 use crate::run::random::Random;
 use crate::server::start;
 use crate::usage::sum;
@@ -46,6 +46,27 @@ const TEN_RULES: &str = r#"
       - {name: j, action: drop, selector: '{} |= "verbose" | json | level="verbose"'}"#;
 const ALL_PATTERNS: &str = "
       - {name: all, action: redact, patterns: [token, password, email, ip, card]}";
+
+#[derive(clap::Args)]
+pub(crate) struct Options {
+    /// A release binary of larch
+    larch: String,
+    /// Records for each case
+    #[arg(long, value_name = "N", default_value = "1000000")]
+    records: NonZeroUsize,
+    /// Runs of each case
+    #[arg(long, value_name = "N", default_value = "3")]
+    runs: NonZeroUsize,
+    /// Only these cases
+    #[arg(long)]
+    only: Option<CaseGroup>,
+}
+
+#[derive(Clone, Copy, clap::ValueEnum)]
+enum CaseGroup {
+    Inputs,
+    Rules,
+}
 
 struct Case {
     name: &'static str,
@@ -78,21 +99,18 @@ const RULES: [Case; 2] = [
     Case { name: "Loki JSON, all patterns", rules: ALL_PATTERNS, target: Some(1.4), ..LOKI },
 ];
 
-pub(crate) fn run(binary: &str, arguments: &[&str]) -> Result<()> {
-    let mut flags = Flags::parse(arguments)?;
-    let batches = flags.take::<usize>("--records")?.unwrap_or(1_000_000).div_ceil(BATCH_RECORDS).max(1);
-    let runs = flags.take::<usize>("--runs")?.unwrap_or(3).max(1);
-    let cases: Vec<&Case> = match flags.take::<String>("--only")?.as_deref() {
+pub(crate) fn run(options: &Options) -> Result<()> {
+    let batches = options.records.get().div_ceil(BATCH_RECORDS);
+    let runs = options.runs.get();
+    let cases: Vec<&Case> = match options.only {
         None => BASELINES.iter().chain(&INPUTS).chain(&RULES).collect(),
-        Some("inputs") => BASELINES.iter().chain(&INPUTS).collect(),
-        Some("rules") => BASELINES.iter().chain(&RULES).collect(),
-        Some(other) => return Err(format!("--only takes `inputs` or `rules`, not `{other}`").into()),
+        Some(CaseGroup::Inputs) => BASELINES.iter().chain(&INPUTS).collect(),
+        Some(CaseGroup::Rules) => BASELINES.iter().chain(&RULES).collect(),
     };
-    flags.finish()?;
     let mut seconds = Vec::new();
     for run in 1..=runs {
         eprintln!("run {run} of {runs}");
-        seconds.push(measure(binary, &cases, batches, &Random::new(2, run))?);
+        seconds.push(measure(&options.larch, &cases, batches, &Random::new(2, run))?);
     }
     report(&cases, &seconds, batches * BATCH_RECORDS);
     Ok(())

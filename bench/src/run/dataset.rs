@@ -4,7 +4,6 @@ use std::fs::File;
 use std::io::Write;
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
-use std::str::FromStr;
 use std::sync::Arc;
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::thread::scope;
@@ -24,7 +23,7 @@ const MAX_THREADS: usize = 8;
 /// Pushes that a thread may be ahead of the file.
 const PENDING_PUSHES: usize = 4;
 
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub(super) enum Workload {
     Fleet,
     Dense,
@@ -87,14 +86,6 @@ impl Workload {
             Self::Fleet => fleet::BATCH_BYTES,
             Self::Dense => dense::BATCH_BYTES,
         })
-    }
-}
-
-impl FromStr for Workload {
-    type Err = ();
-
-    fn from_str(name: &str) -> std::result::Result<Self, ()> {
-        [Self::Fleet, Self::Dense].into_iter().find(|workload| workload.name() == name).ok_or(())
     }
 }
 

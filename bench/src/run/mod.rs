@@ -37,16 +37,16 @@ use std::fs::{self, File};
 
 use dataset::Dataset;
 pub(crate) use lines::compare_lines;
-use options::{Options, take_recipes};
+use options::Options;
+pub(crate) use options::{Flags, RecipeFlags};
 use phases::Benchmark;
 use progress::Progress;
 use report::{Figures, Report};
 
 use crate::Result;
-use crate::flags::Flags;
 
-pub(crate) fn run(arguments: &[&str]) -> Result<()> {
-    let options = Options::parse(arguments)?;
+pub(crate) fn run(flags: Flags) -> Result<()> {
+    let options = Options::new(flags)?;
     fs::create_dir_all(&options.out).map_err(|error| format!("make {}: {error}", options.out.display()))?;
     let progress = Progress::new();
     progress.catch_signals()?;
@@ -75,11 +75,8 @@ pub(crate) fn run(arguments: &[&str]) -> Result<()> {
     }
 }
 
-pub(crate) fn generate(arguments: &[&str], path: &str) -> Result<()> {
-    let mut flags = Flags::parse(arguments)?;
-    let recipes = take_recipes(&mut flags)?;
-    flags.finish()?;
-    let [recipe] = recipes[..] else { return Err("name one `--workload` and one `--size`".into()) };
+pub(crate) fn generate(flags: &RecipeFlags, path: &str) -> Result<()> {
+    let [recipe] = flags.recipes()[..] else { return Err("name one `--workload` and one `--size`".into()) };
     let file = File::create(path).map_err(|error| format!("create {path}: {error}"))?;
     let dataset = Dataset::generate(recipe, recipe.bytes, &|_| true, file, &Progress::new())?;
     println!("{} pushes with {} rows and {} bytes", dataset.pushes.len(), dataset.rows, dataset.bytes);

@@ -2,26 +2,58 @@
 
 use std::path::{Path, PathBuf};
 
+use clap::ValueEnum;
+use clap::builder::RangedU64ValueParser;
+
 use super::dataset::{Recipe, Workload};
 use super::system::{BASELINE, Binary, LARCH, PEER, build_larch};
 use crate::Result;
-use crate::flags::Flags;
-
-const PHASES: [(&str, Phase); 8] = [
-    ("fresh", Phase::Fresh),
-    ("stored", Phase::Stored),
-    ("sql", Phase::Sql),
-    ("merged", Phase::Merged),
-    ("browser", Phase::Browser),
-    ("burst", Phase::Burst),
-    ("dashboard", Phase::Dashboard),
-    ("cold", Phase::Cold),
-];
 
 /// The median of five runs ignores the first one, which fills the caches, and one more outlier.
 pub(super) const DEFAULT_RUNS: usize = 5;
 
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(clap::Args)]
+pub(crate) struct Flags {
+    #[command(flatten)]
+    recipes: RecipeFlags,
+    /// The server to measure; by default, it builds the release binary
+    #[arg(long, value_name = "BINARY")]
+    larch: Option<String>,
+    /// Another larch, which answers in turns with it
+    #[arg(long, value_name = "BINARY")]
+    baseline: Option<String>,
+    /// A peer, which answers in turns with it
+    #[arg(long, value_name = "BINARY")]
+    victorialogs: Option<String>,
+    /// Runs of each query
+    #[arg(long, value_name = "N", default_value_t = DEFAULT_RUNS)]
+    #[arg(value_parser = RangedU64ValueParser::<usize>::new().range(1..))]
+    runs: usize,
+    /// Only the queries with one of these texts in their names
+    #[arg(long, value_name = "TEXT|TEXT")]
+    only: Option<String>,
+    /// Only these phases, separated by commas; sql, browser, burst and dashboard use only the workload fleet
+    #[arg(long, value_delimiter = ',')]
+    phases: Vec<Phase>,
+    /// For the tables and the plot; target/bench by default
+    #[arg(long, value_name = "DIR")]
+    out: Option<PathBuf>,
+}
+
+#[derive(clap::Args)]
+pub(crate) struct RecipeFlags {
+    /// The size of each workload; 1GB stands for 1000 MiB. `run --size 1GB,10GB` shows how the figures grow
+    #[arg(long = "size", value_name = "SIZE", default_value = "1GB", value_delimiter = ',', value_parser = parse_size)]
+    sizes: Vec<usize>,
+    /// Determines all rows
+    #[arg(long, value_name = "N", default_value_t = 1)]
+    seed: u64,
+    /// Only this workload
+    #[arg(long)]
+    workload: Option<Workload>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(super) enum Phase {
     Fresh,
     Stored,
@@ -52,28 +84,22 @@ pub(super) struct Options {
 
 impl Options {
     /// Builds Larch, unless a flag names its binary.
-    pub(super) fn parse(arguments: &[&str]) -> Result<Self> {
-        let mut flags = Flags::parse(arguments)?;
-        let recipes = take_recipes(&mut flags)?;
-        let runs = flags.take::<usize>("--runs")?.unwrap_or(DEFAULT_RUNS).max(1);
-        let only = flags.take::<String>("--only")?.unwrap_or_default();
-        let names = flags.take::<String>("--phases")?;
-        let phases = match &names {
-            Some(names) => names.split(',').map(parse_phase).collect::<Result<Vec<_>>>()?,
-            None => PHASES.map(|(_, phase)| phase).to_vec(),
-        };
-        let default_out = Path::new(env!("CARGO_MANIFEST_DIR")).with_file_name("target/bench");
-        let out = flags.take::<PathBuf>("--out")?.unwrap_or(default_out);
-        let larch = flags.take::<String>("--larch")?;
-        let mut binaries = Vec::new();
-        for (name, flag) in [(BASELINE, "--baseline"), (PEER, "--victorialogs")] {
-            binaries.extend(flags.take::<String>(flag)?.map(|path| Binary { name, path }));
-        }
-        flags.finish()?;
+    pub(super) fn new(flags: Flags) -> Result<Self> {
         // DataFusion takes many minutes to compile, so a run has to ask for it.
-        let has_sql = names.is_some() && phases.contains(&Phase::Sql);
-        binaries.insert(0, Binary { name: LARCH, path: larch.map_or_else(|| build_larch(has_sql), Ok)? });
-        Ok(Self { recipes, binaries, runs, only, phases, out })
+        let has_sql = flags.phases.contains(&Phase::Sql);
+        let larch = flags.larch.map_or_else(|| build_larch(has_sql), Ok)?;
+        let mut binaries = vec![Binary { name: LARCH, path: larch }];
+        binaries.extend(flags.baseline.map(|path| Binary { name: BASELINE, path }));
+        binaries.extend(flags.victorialogs.map(|path| Binary { name: PEER, path }));
+        let default_out = Path::new(env!("CARGO_MANIFEST_DIR")).with_file_name("target/bench");
+        Ok(Self {
+            recipes: flags.recipes.recipes(),
+            binaries,
+            runs: flags.runs,
+            only: flags.only.unwrap_or_default(),
+            phases: if flags.phases.is_empty() { Phase::value_variants().to_vec() } else { flags.phases },
+            out: flags.out.unwrap_or(default_out),
+        })
     }
 
     pub(super) fn has_query(&self, name: &str) -> bool {
@@ -81,21 +107,18 @@ impl Options {
     }
 }
 
-/// Returns each size of both workloads, unless a flag names one workload.
-pub(super) fn take_recipes(flags: &mut Flags<'_>) -> Result<Vec<Recipe>> {
-    let sizes = flags.take::<String>("--size")?.unwrap_or_else(|| "1GB".to_owned());
-    let seed = flags.take::<u64>("--seed")?.unwrap_or(1);
-    let workloads = match flags.take::<Workload>("--workload")? {
-        Some(workload) => vec![workload],
-        None => vec![Workload::Fleet, Workload::Dense],
-    };
-    let mut recipes = Vec::new();
-    for workload in workloads {
-        for size in sizes.split(',') {
-            recipes.push(Recipe { workload, seed, bytes: parse_size(size)? });
+impl RecipeFlags {
+    /// Returns each size of both workloads, unless a flag names one workload.
+    pub(super) fn recipes(&self) -> Vec<Recipe> {
+        let workloads = self.workload.map_or(Workload::value_variants().to_vec(), |workload| vec![workload]);
+        let mut recipes = Vec::new();
+        for workload in workloads {
+            for bytes in &self.sizes {
+                recipes.push(Recipe { workload, seed: self.seed, bytes: *bytes });
+            }
         }
+        recipes
     }
-    Ok(recipes)
 }
 
 /// `1MB` is one MiB, and `1GB` is 1000 of them.
@@ -106,14 +129,4 @@ fn parse_size(text: &str) -> Result<usize> {
         }
     }
     Err(format!("`{text}` is not a size such as 200MB or 4GB").into())
-}
-
-fn parse_phase(name: &str) -> Result<Phase> {
-    match PHASES.iter().find(|(own, _)| *own == name) {
-        Some((_, phase)) => Ok(*phase),
-        None => {
-            Err(format!("`{name}` is not one of the phases {}", PHASES.map(|(name, _)| name).join(","))
-                .into())
-        }
-    }
 }

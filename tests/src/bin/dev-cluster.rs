@@ -7,6 +7,7 @@
 use std::process::ExitCode;
 use std::time::Duration;
 
+use clap::Parser;
 use larch_tests::{Cluster, Node, REPLICATED};
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -35,10 +36,15 @@ const SETTINGS: &str = "auth_enabled: false\n";
 /// How often logs are written to their files.
 const LOG_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Takes the number of seconds after which to stop, or nothing.
+/// Runs a cluster with an S3 server.
+#[derive(Parser)]
+struct Options {
+    /// Stop after this time, not on Ctrl-C
+    seconds: Option<u64>,
+}
+
 fn main() -> ExitCode {
-    let limit = std::env::args().nth(1).map(|text| text.parse().expect("a number of seconds"));
-    let limit = limit.map_or(Duration::MAX, Duration::from_secs);
+    let limit = Options::parse().seconds.map_or(Duration::MAX, Duration::from_secs);
     println!("starting {} processes and an S3 server", NODES.len());
     let mut cluster = Cluster::start_with(&NODES, SETTINGS, &REPLICATED);
     describe(&cluster);

@@ -15,20 +15,23 @@ const LINES: usize = 10;
 /// The daemon may still win a race on a busy machine. The agent must then say so.
 const MAX_REPORTED: usize = CONTAINERS / 10;
 
+/// The client's words for an engine that does not run, before and since version 29.
+const NO_ENGINE: [&str; 2] = ["Cannot connect to the Docker daemon", "failed to connect to the docker API"];
+
 pub(super) fn check(stage: &Stage) -> Result<(), Failure> {
-    let (Some(program), Some(busybox)) = (installed("docker"), installed("busybox")) else { return Ok(()) };
-    let archive = stage.pack_busybox(&busybox)?;
-    let imported = output(Command::new(&program).arg("import").arg(archive).arg(IMAGE));
-    let outcome = match imported.and_then(|_| run(&program, "true")) {
-        Ok(()) => read_containers(&program, stage),
-        Err(failure) => {
-            println!("skipped: docker cannot run a container with a static busybox here: {failure}");
-            Ok(())
+    let Some(program) = installed("docker") else { return Ok(()) };
+    let program = program.as_path();
+    if let Err(failure) = output(Command::new(program).arg("version")) {
+        if !NO_ENGINE.iter().any(|words| failure.to_string().contains(words)) {
+            return Err(failure);
         }
-    };
-    // The import may have failed.
-    drop(output(Command::new(&program).args(["rmi", IMAGE])));
-    outcome
+        println!("skipped: no Docker engine runs: {failure}");
+        return Ok(());
+    }
+    output(Command::new(program).arg("import").arg(stage.pack_busybox()?).arg(IMAGE))?;
+    let outcome = read_containers(program, stage);
+    let removed = output(Command::new(program).args(["rmi", IMAGE]));
+    outcome.and(removed.map(drop))
 }
 
 fn read_containers(program: &Path, stage: &Stage) -> Result<(), Failure> {

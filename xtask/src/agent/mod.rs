@@ -30,13 +30,8 @@ const CHECKS: [(&str, Check); 5] = [
 ];
 
 /// `binaries` are larch and larch-agent, or none for a debug build. Returns false if a check has failed.
-pub(crate) fn run(root: &Path, binaries: &[String]) -> Result<bool, Failure> {
-    let absolute = |path| std::path::absolute(path).map_err(|e| Failure::because("find a binary", e));
-    let (larch, agent) = match binaries {
-        [] => build_both(root)?,
-        [larch, agent] => (absolute(larch)?, absolute(agent)?),
-        _ => return Err(Failure::new("`agent` takes the paths of larch and larch-agent, or nothing")),
-    };
+pub(crate) fn run(root: &Path, binaries: Option<(PathBuf, PathBuf)>) -> Result<bool, Failure> {
+    let (larch, agent) = binaries.map_or_else(|| build_both(root), Ok)?;
     let folder = TemporaryFolder::new()?;
     let port = free_port()?;
     let settings = "auth_enabled: false\ncommon: {path_prefix: ./data, replication_factor: 1}\n";

@@ -21,12 +21,9 @@ struct Podman<'a> {
 }
 
 pub(super) fn check(stage: &Stage) -> Result<(), Failure> {
-    let (Some(program), Some(busybox)) = (installed("podman"), installed("busybox")) else { return Ok(()) };
+    let Some(program) = installed("podman") else { return Ok(()) };
     let podman = Podman { program: &program, stage };
-    if let Err(failure) = podman.import(&busybox).and_then(|()| podman.run(&["--rm"], "true")) {
-        println!("skipped: podman cannot run a container with a static busybox here: {failure}");
-        return Ok(());
-    }
+    podman.import()?;
     let mut service = podman.command(&["system", "service", "--time=0", &stage.docker_host()]);
     let _service = Daemon::start(service.stderr(Stdio::null()))?;
     let outcome = read_containers(&podman, stage);
@@ -95,8 +92,8 @@ impl Podman<'_> {
         command
     }
 
-    fn import(&self, busybox: &Path) -> Result<(), Failure> {
-        let archive = self.stage.pack_busybox(busybox)?;
+    fn import(&self) -> Result<(), Failure> {
+        let archive = self.stage.pack_busybox()?;
         output(self.command(&["import"]).arg(archive).arg("localhost/busybox")).map(drop)
     }
 

@@ -59,7 +59,9 @@ impl Stage {
     }
 
     /// Returns an archive with the files of an image that has a shell.
-    pub(super) fn pack_busybox(&self, busybox: &Path) -> Result<PathBuf, Failure> {
+    pub(super) fn pack_busybox(&self) -> Result<PathBuf, Failure> {
+        let busybox = crate::peers::find("busybox")
+            .ok_or_else(|| Failure::new("the containers need a static busybox: install busybox-static"))?;
         let folder = self.make_folder("image/bin")?;
         fs::copy(busybox, folder.join("sh")).map_err(|e| Failure::because("copy busybox", e))?;
         for name in ["seq", "usleep"] {

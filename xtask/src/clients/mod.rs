@@ -75,15 +75,12 @@ struct Trial<'t> {
     elasticsearch: SocketAddr,
 }
 
-/// Returns whether all installed clients have delivered. `args` may name a binary of Larch, and then some clients.
-pub(crate) fn run(root: &Path, args: &[String]) -> Result<bool, Failure> {
-    let wanted = args.get(1..).unwrap_or_default();
-    if let Some(unknown) = wanted.iter().find(|name| CLIENTS.iter().all(|client| client.0 != *name)) {
-        let names = CLIENTS.map(|client| client.0).join(", ");
-        return Err(Failure::new(format!("`{unknown}` is no client; choose among {names}")));
-    }
-    let given = args.first().map(std::path::absolute).transpose();
-    let mut binary: Option<PathBuf> = given.map_err(|error| Failure::because("find larch", error))?;
+pub(crate) fn names() -> [&'static str; CLIENTS.len()] {
+    CLIENTS.map(|client| client.0)
+}
+
+/// Returns whether the `wanted` clients, or all that are installed, have delivered. Without `binary`, it uses a debug build.
+pub(crate) fn run(root: &Path, mut binary: Option<PathBuf>, wanted: &[String]) -> Result<bool, Failure> {
     let mut has_passed = true;
     for (name, program, retries) in CLIENTS {
         if !wanted.is_empty() && !wanted.iter().any(|wanted| wanted == name) {

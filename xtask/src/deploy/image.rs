@@ -10,8 +10,7 @@ use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use super::flags::Flags;
-use super::sbom::{Sbom, sbom};
+use super::sbom::{Sbom, require_generator, sbom};
 use super::tool::output;
 use crate::failure::Failure;
 use crate::repository::{SQL_ENGINE, cargo, workspace};
@@ -39,21 +38,18 @@ const CERTIFICATES: &str = "/etc/ssl/certs/ca-certificates.crt";
 /// Limit for the files of a `dist` image, so that a new node starts its pods within seconds. Half of it is for `larch-sql`.
 const MAX_BYTES: u64 = 120_000_000;
 
-pub(super) struct Options {
+#[derive(clap::Args)]
+#[group(id = "image")]
+pub(crate) struct Options {
+    /// The profile of Cargo
+    #[arg(long, value_name = "NAME", default_value = "dist")]
     profile: String,
-    /// A directory with [`BINARIES`], used instead of compiling.
+    /// Use larch, larch-sql, larch-agent, larchctl and larch-bucket of this directory, instead of compiling
+    #[arg(long, value_name = "DIR")]
     binaries: Option<PathBuf>,
+    /// The name of the image
+    #[arg(long, value_name = "NAME:TAG", default_value = DEFAULT_TAG)]
     pub(super) tag: String,
-}
-
-impl Options {
-    pub(super) fn take(flags: &mut Flags) -> Self {
-        Self {
-            profile: flags.take("--profile").unwrap_or_else(|| "dist".to_owned()),
-            binaries: flags.take("--binaries").map(PathBuf::from),
-            tag: flags.take("--tag").unwrap_or_else(|| DEFAULT_TAG.to_owned()),
-        }
-    }
 }
 
 /// An image that was built.
@@ -65,15 +61,14 @@ pub(super) struct Image {
     pub(super) sbom: Sbom,
 }
 
-pub(crate) fn run(root: &Path, args: &[String]) -> Result<bool, Failure> {
-    let mut flags = Flags::parse(args)?;
-    let options = Options::take(&mut flags);
-    flags.finish()?;
-    make(root, &options)?;
+pub(crate) fn run(root: &Path, options: &Options) -> Result<bool, Failure> {
+    make(root, options)?;
     Ok(true)
 }
 
 pub(super) fn make(root: &Path, options: &Options) -> Result<Image, Failure> {
+    // Fails before the long build.
+    require_generator(root)?;
     let target = workspace(root)?.target;
     let binaries = match &options.binaries {
         Some(binaries) => binaries.clone(),

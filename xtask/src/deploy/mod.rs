@@ -4,7 +4,6 @@
 
 mod access;
 mod chart;
-mod flags;
 pub(crate) mod image;
 pub(crate) mod kubernetes;
 pub(crate) mod release;
@@ -47,12 +46,10 @@ const CHECKS: [Check; 15] = [
     Check { name: "workflows", run: release::lint_workflows },
 ];
 
-/// Parses the arguments of `deploy-check` and runs it. Returns whether all checks passed or were skipped.
-pub(crate) fn run(root: &Path, args: &[String]) -> Result<bool, Failure> {
-    match args {
-        [] => {}
-        [write] if write == "--write" => chart::write_manifests(root)?,
-        [other, ..] => return Err(Failure::new(format!("`deploy-check` does not know `{other}`"))),
+/// Returns whether all checks passed or were skipped.
+pub(crate) fn run(root: &Path, writes_manifests: bool) -> Result<bool, Failure> {
+    if writes_manifests {
+        chart::write_manifests(root)?;
     }
     Ok(check(root).is_ok())
 }

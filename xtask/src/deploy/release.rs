@@ -8,19 +8,16 @@ use std::process::Command;
 
 use super::Outcome;
 use super::chart::CHART;
-use super::flags::Flags;
 use super::image::{self, BINARIES, Image, copy, recreate};
 use super::tool::{output, require};
 use crate::failure::{Failure, read, write};
 use crate::repository::workspace;
+use crate::tree::files;
 
 const DOCUMENTS: [&str; 3] = ["CHANGELOG.md", "LICENSE", "README.md"];
 
-pub(crate) fn run(root: &Path, args: &[String]) -> Result<bool, Failure> {
-    let mut flags = Flags::parse(args)?;
-    let options = image::Options::take(&mut flags);
-    flags.finish()?;
-    let image = image::make(root, &options)?;
+pub(crate) fn run(root: &Path, options: &image::Options) -> Result<bool, Failure> {
+    let image = image::make(root, options)?;
     let version = &image.sbom.version;
     check_chart_version(&read(&root.join(CHART).join("Chart.yaml"))?, version)?;
 
@@ -42,8 +39,8 @@ pub(crate) fn run(root: &Path, args: &[String]) -> Result<bool, Failure> {
     ]))?;
     require(Command::new("helm").current_dir(root).args(["package", CHART, "--destination"]).arg(&folder))?;
 
-    let files = [archive, sbom, saved, format!("larch-{version}.tgz")];
-    let sums = require(Command::new("sha256sum").current_dir(&folder).args(files))?;
+    let names = [archive, sbom, saved, format!("larch-{version}.tgz")];
+    let sums = require(Command::new("sha256sum").current_dir(&folder).args(names))?;
     write(&folder.join("SHA256SUMS"), &sums)?;
     print!("{} has:\n{sums}", folder.display());
     Ok(true)
@@ -52,7 +49,10 @@ pub(crate) fn run(root: &Path, args: &[String]) -> Result<bool, Failure> {
 pub(super) fn lint_workflows(root: &Path) -> Result<Outcome, Failure> {
     let reason =
         "actionlint is not installed (go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.12)";
-    let linted = output(Command::new("actionlint").current_dir(root).arg(".github/workflows/ci.yaml"))?;
+    // Without their names, actionlint finds the workflows only in a git repository.
+    let mut workflows = Vec::from_iter(files(root)?.into_iter().map(|file| file.path));
+    workflows.retain(|path| path.starts_with(".github/workflows/"));
+    let linted = output(Command::new("actionlint").current_dir(root).args(workflows))?;
     Ok(linted.map_or_else(|| Outcome::Skipped(reason.to_owned()), |_| Outcome::Passed))
 }
 

@@ -1,4 +1,7 @@
 //! Lists the contents of the image in the CycloneDX format, for scanners, and collects the licences of its crates.
+//!
+//! cargo-cyclonedx describes the crates of each binary. This module joins its documents, and adds what Cargo does not know:
+//! the packages of the web interface and the libraries of the system.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -7,9 +10,12 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 
-use super::tool::output;
+use super::tool::{output, require};
 use crate::failure::{Failure, read, write};
-use crate::repository::{SQL_ENGINE, cargo};
+use crate::repository::{SQL_ENGINE, cargo, workspace};
+
+/// cargo-cyclonedx writes this file, with the ending `.json`, into every package of the workspace.
+const GENERATED: &str = "generated.cdx";
 
 /// The names of the files with a crate's licence and notices begin with one of these.
 const LEGAL_FILES: [&str; 5] = ["COPYING", "COPYRIGHT", "LICENCE", "LICENSE", "NOTICE"];
@@ -29,73 +35,87 @@ impl Sbom {
     }
 }
 
+pub(super) fn require_generator(root: &Path) -> Result<(), Failure> {
+    require(cargo(root).args(["cyclonedx", "--version"])).map(drop).map_err(|_| {
+        Failure::new("the SBOM needs cargo-cyclonedx: run `cargo install cargo-cyclonedx --locked`")
+    })
+}
+
 pub(super) fn sbom(root: &Path, binaries: &[&str], libraries: &BTreeSet<PathBuf>) -> Result<Sbom, Failure> {
+    // Comes first, because cargo-cyclonedx would update a stale lock file.
     let metadata = metadata(root)?;
-    let version = packages(&metadata).find(|package| package["name"] == "larch");
-    let version = version.and_then(|package| package["version"].as_str()).unwrap_or_default().to_owned();
-    let crates = linked_crates(&metadata, binaries);
-    let mut components = Vec::from_iter(crates.iter().copied().map(crate_component));
+    let documents = generate(root, binaries)?;
     let lock = serde_json::from_str(&read(&root.join("ui/package-lock.json"))?);
-    components.extend(scripts(&lock.map_err(|error| Failure::because("read ui/package-lock.json", error))?));
-    components.extend(system_packages(libraries)?);
-    let document = json!({
+    let mut others = scripts(&lock.map_err(|error| Failure::because("read ui/package-lock.json", error))?);
+    others.extend(system_packages(libraries)?);
+    let version = env!("CARGO_PKG_VERSION");
+    let document = join(version, &documents, others);
+    let is_listed =
+        |package: &&Value| items(&document["components"]).any(|one| one["bom-ref"] == package["id"]);
+    let crates = Vec::from_iter(items(&metadata["packages"]).filter(is_listed));
+    // Cargo identifies our own crates by their absolute paths.
+    let text = format!("{document:#}\n").replace(&format!("path+file://{}/", root.display()), "path:");
+    Ok(Sbom { version: version.to_owned(), text, notices: notices(&crates)? })
+}
+
+/// Tells where the sources of the crates are.
+fn metadata(root: &Path) -> Result<Value, Failure> {
+    let mut command = cargo(root);
+    command.args(["metadata", "--locked", "--format-version=1", "--filter-platform=host-tuple", SQL_ENGINE]);
+    serde_json::from_str(&require(&mut command)?)
+        .map_err(|error| Failure::because("read cargo metadata", error))
+}
+
+/// Returns a document for each binary, and leaves no file behind.
+fn generate(root: &Path, binaries: &[&str]) -> Result<Vec<Value>, Failure> {
+    let mut command = cargo(root);
+    command.args(["cyclonedx", "--format=json", "--spec-version=1.5", "--no-build-deps", SQL_ENGINE]);
+    let outcome = require(command.args(["--override-filename", GENERATED]));
+    let mut texts = Vec::new();
+    for member in workspace(root)?.members {
+        let path = root.join(&member.folder).join(format!("{GENERATED}.json"));
+        if binaries.contains(&member.name.as_str()) {
+            texts.push(read(&path));
+        }
+        // After a failure, some of the files do not exist.
+        drop(fs::remove_file(path));
+    }
+    outcome?;
+    let mut documents = Vec::new();
+    for text in texts {
+        let document = serde_json::from_str(&text?);
+        documents
+            .push(document.map_err(|error| Failure::because("read the output of cargo-cyclonedx", error))?);
+    }
+    Ok(documents)
+}
+
+/// One document for the product, which depends on the binaries and on `others`. Each component appears once.
+fn join(version: &str, documents: &[Value], others: Vec<Value>) -> Value {
+    let mut parts = others;
+    let mut components = BTreeMap::new();
+    let mut dependencies = BTreeMap::new();
+    for document in documents {
+        parts.push(document["metadata"]["component"].clone());
+        components.extend(items(&document["components"]).map(|one| (one["bom-ref"].as_str(), one)));
+        dependencies.extend(items(&document["dependencies"]).map(|one| (one["ref"].as_str(), one)));
+    }
+    let parts = BTreeMap::from_iter(parts.iter().map(|one| (one["bom-ref"].as_str(), one)));
+    let product = json!({"ref": "larch", "dependsOn": Vec::from_iter(parts.keys())});
+    components.extend(parts);
+    dependencies.insert(Some("larch"), &product);
+    json!({
         "bomFormat": "CycloneDX",
         "specVersion": "1.5",
         "version": 1,
-        "metadata": {"component": {"type": "application", "name": "larch", "version": version}},
-        "components": components,
-    });
-    Ok(Sbom { version, text: format!("{document:#}\n"), notices: notices(&crates)? })
-}
-
-fn metadata(root: &Path) -> Result<Value, Failure> {
-    let version = output(Command::new("rustc").arg("-vV"))?.unwrap_or_default();
-    let host = version.lines().find_map(|line| line.strip_prefix("host: "));
-    let host = host.ok_or_else(|| Failure::new("rustc does not name its host"))?;
-    let mut command = cargo(root);
-    command.args(["metadata", "--locked", "--format-version", "1", "--filter-platform", host, SQL_ENGINE]);
-    let text = output(&mut command)?.unwrap_or_default();
-    serde_json::from_str(&text).map_err(|error| Failure::because("read cargo metadata", error))
-}
-
-fn packages(metadata: &Value) -> impl Iterator<Item = &Value> {
-    items(&metadata["packages"])
+        "metadata": {"component": {"type": "application", "bom-ref": "larch", "name": "larch", "version": version}},
+        "components": Vec::from_iter(components.values()),
+        "dependencies": Vec::from_iter(dependencies.values()),
+    })
 }
 
 fn items(value: &Value) -> impl Iterator<Item = &Value> {
     value.as_array().into_iter().flatten()
-}
-
-/// The crates that are linked into the binaries: everything that they reach without build and test dependencies.
-fn linked_crates<'a>(metadata: &'a Value, binaries: &[&str]) -> Vec<&'a Value> {
-    let nodes: BTreeMap<&str, &Value> =
-        items(&metadata["resolve"]["nodes"]).filter_map(|node| Some((node["id"].as_str()?, node))).collect();
-    let is_binary = |package: &&Value| binaries.iter().any(|binary| package["name"] == *binary);
-    let mut waiting: Vec<&str> =
-        packages(metadata).filter(is_binary).filter_map(|package| package["id"].as_str()).collect();
-    let mut linked = BTreeSet::new();
-    while let Some(id) = waiting.pop() {
-        if !linked.insert(id) {
-            continue;
-        }
-        for dependency in nodes.get(id).into_iter().flat_map(|node| items(&node["deps"])) {
-            if items(&dependency["dep_kinds"]).any(|kind| kind["kind"].is_null()) {
-                waiting.extend(dependency["pkg"].as_str());
-            }
-        }
-    }
-    packages(metadata)
-        .filter(|package| package["id"].as_str().is_some_and(|id| linked.contains(id)))
-        .collect()
-}
-
-fn crate_component(package: &Value) -> Value {
-    let text = |key: &str| package[key].as_str().unwrap_or_default();
-    let mut component = component(text("name"), text("version"), "cargo");
-    if package["license"].is_string() {
-        component["licenses"] = json!([{"expression": text("license")}]);
-    }
-    component
 }
 
 /// Each distinct text of the crates' [`LEGAL_FILES`], below the names of the crates that have it.
@@ -165,7 +185,8 @@ fn system_packages(libraries: &BTreeSet<PathBuf>) -> Result<Vec<Value>, Failure>
 }
 
 fn component(name: &str, version: &str, kind: &str) -> Value {
-    json!({"type": "library", "name": name, "version": version, "purl": format!("pkg:{kind}/{name}@{version}")})
+    let purl = format!("pkg:{kind}/{name}@{version}");
+    json!({"type": "library", "bom-ref": purl, "name": name, "version": version, "purl": purl})
 }
 
 #[cfg(test)]
@@ -202,21 +223,23 @@ mod tests {
     }
 
     #[test]
-    fn lists_linked_crates() {
-        let node = |id: &str, to: &str, kind: Value| json!({"id": id, "deps": [{"pkg": to, "dep_kinds": [{"kind": kind}]}]});
-        let package = |name: &str| json!({"id": name, "name": name, "version": "1.0.0", "license": "MIT"});
-        let metadata = json!({
-            "packages": [package("larch"), package("linked"), package("deep"), package("built"), package("other")],
-            "resolve": {"nodes": [
-                node("larch", "linked", Value::Null),
-                node("linked", "deep", Value::Null),
-                node("deep", "built", json!("build")),
-                node("other", "larch", Value::Null),
-            ]},
-        });
-        let crates = Vec::from_iter(linked_crates(&metadata, &["larch"]).into_iter().map(crate_component));
-        let names: Vec<&str> = crates.iter().filter_map(|component| component["name"].as_str()).collect();
-        assert_eq!(names, ["larch", "linked", "deep"]);
-        assert_eq!(crates[1]["purl"], "pkg:cargo/linked@1.0.0");
+    fn joins_documents_without_duplicates() {
+        let document = |binary: &str| {
+            json!({
+                "metadata": {"component": {"bom-ref": binary}},
+                "components": [{"bom-ref": "shared"}],
+                "dependencies": [{"ref": binary, "dependsOn": ["shared"]}, {"ref": "shared"}],
+            })
+        };
+        let joined = join("1.0.0", &[document("a"), document("b")], vec![component("c", "2", "npm")]);
+        let components = Vec::from_iter(items(&joined["components"]).map(|one| &one["bom-ref"]));
+        assert_eq!(components, ["a", "b", "pkg:npm/c@2", "shared"]);
+        let dependencies = json!([
+            {"ref": "a", "dependsOn": ["shared"]},
+            {"ref": "b", "dependsOn": ["shared"]},
+            {"ref": "larch", "dependsOn": ["a", "b", "pkg:npm/c@2"]},
+            {"ref": "shared"},
+        ]);
+        assert_eq!(joined["dependencies"], dependencies);
     }
 }

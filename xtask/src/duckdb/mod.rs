@@ -17,20 +17,15 @@ common: {path_prefix: ./data, replication_factor: 1}
 ingester: {wal: {disk_full_threshold: 0}}
 ";
 
-/// Returns false if an answer differs. `args` may name the binaries `larch` and `larch-sql`.
-pub(crate) fn run(root: &Path, args: &[String]) -> Result<bool, Failure> {
+/// Returns false if an answer differs. `binaries` are larch and larch-sql, or none for a debug build.
+pub(crate) fn run(root: &Path, binaries: Option<(PathBuf, PathBuf)>) -> Result<bool, Failure> {
     let import =
         Command::new("python3").args(["-c", "import duckdb, pyarrow"]).stderr(Stdio::null()).status();
     if !import.is_ok_and(|status| status.success()) {
         println!("skipped: the Python packages duckdb and pyarrow are not installed");
         return Ok(true);
     }
-    let find = |path| std::path::absolute(path).map_err(|e| Failure::because(format!("find {path}"), e));
-    let (larch, engine) = match args {
-        [] => build_both(root)?,
-        [larch, engine] => (find(larch)?, find(engine)?),
-        _ => return Err(Failure::new("usage: cargo xtask duckdb [LARCH LARCH-SQL]")),
-    };
+    let (larch, engine) = binaries.map_or_else(|| build_both(root), Ok)?;
     let folder = TemporaryFolder::new()?;
     let port = free_port()?;
     write(&folder.path.join("larch.yaml"), &format!("{SETTINGS}sql: {{binary: {engine:?}}}\n"))?;

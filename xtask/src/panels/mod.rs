@@ -4,7 +4,7 @@
 
 mod cluster;
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
@@ -42,19 +42,14 @@ struct Query {
 }
 
 /// Returns whether every query has data and no alert fires.
-pub(crate) fn run(root: &Path, args: &[String]) -> Result<bool, Failure> {
+pub(crate) fn run(root: &Path, larch: Option<PathBuf>) -> Result<bool, Failure> {
     if Command::new("prometheus").arg("--version").output().is_err() {
         println!("skipped: panels, because prometheus is not installed");
         return Ok(true);
     }
-    let larch = match args {
-        [] => build_package(root, "larch-agent", true).and_then(|_| build(root, true))?,
-        [path] => Path::new(path).canonicalize().map_err(|error| Failure::because(path, error))?,
-        _ => {
-            return Err(Failure::new(
-                "`panels` takes at most the path of a larch, with larch-agent beside it",
-            ));
-        }
+    let larch = match larch {
+        Some(larch) => larch,
+        None => build_package(root, "larch-agent", true).and_then(|_| build(root, true))?,
     };
     let queries = read_queries(root)?;
     let cluster = Cluster::start(root, &larch)?;

@@ -1,22 +1,14 @@
-//! Finds banned texts: unfinished work, skipped tests, code that behaves differently in tests, retired words, vague
+//! Finds banned texts: unfinished work, tests skipped without a reason, code that behaves differently in tests, retired words, vague
 //! names of types, and paths of a developer's machine.
 
 use std::path::Path;
 
+use proc_macro2::{Delimiter, TokenTree};
+
 use super::Violation;
 use crate::failure::Failure;
-use crate::rust_text::mask;
-use crate::tree::{File, files};
-
-/// Banned in code, but allowed in strings and comments.
-const IN_CODE: [(&str, &str); 6] = [
-    ("todo!(", "finish it"),
-    ("unimplemented!(", "finish it"),
-    ("dbg!(", "remove it, or log through larch-telemetry"),
-    ("#[ignore", "run this test or remove it"),
-    ("cfg(not(test))", "tests must run the shipped code: use a setting for the difference"),
-    ("cfg!(not(test))", "tests must run the shipped code: use a setting for the difference"),
-];
+use crate::syntax::tokens::{as_group, is_mark};
+use crate::tree::files;
 
 /// Banned in comments too. They are split so that this file does not contain them.
 const WORDS: [[&str; 2]; 2] = [["TO", "DO"], ["FIX", "ME"]];
@@ -51,9 +43,6 @@ pub(super) fn check(root: &Path) -> Result<Vec<Violation>, Failure> {
             continue;
         }
         let Some(text) = file.text()? else { continue };
-        if file.extension() == "rs" {
-            check_code(&file, &text, &mut violations);
-        }
         for (index, line) in text.lines().enumerate() {
             if is_source && let Some(word) = find_word(line) {
                 let message = format!("`{word}`: finish it, or write it down elsewhere");
@@ -74,27 +63,45 @@ pub(super) fn check(root: &Path) -> Result<Vec<Violation>, Failure> {
     Ok(violations)
 }
 
-fn check_code(file: &File, text: &str, violations: &mut Vec<Violation>) {
-    for (index, line) in mask(text).lines().enumerate() {
-        for (banned, advice) in IN_CODE {
-            if line.contains(banned) {
-                violations.push(Violation::new(&file.path, index + 1, format!("`{banned}`: {advice}")));
+/// Finds what is banned in code, but allowed in strings and comments.
+pub(super) fn check_tokens(path: &str, level: &[TokenTree], violations: &mut Vec<Violation>) {
+    for (at, token) in level.iter().enumerate() {
+        let rest = &level[at + 1..];
+        let message = match token {
+            TokenTree::Ident(word) => find_banned_code(&word.to_string(), rest),
+            _ if is_mark(token, '#') && starts_with_group(rest, Delimiter::Bracket, "ignore") => {
+                Some("`#[ignore]`: say why, and what runs this test: `#[ignore = \"...\"]`".to_owned())
             }
-        }
-        if let Some(name) = find_vague_type(line) {
-            let message = format!("`{name}`: name the type for what it holds");
-            violations.push(Violation::new(&file.path, index + 1, message));
-        }
+            _ => None,
+        };
+        violations.extend(message.map(|message| Violation::new(path, token.span().start().line, message)));
     }
 }
 
-/// Finds the definition of a type with a vague name.
-fn find_vague_type(code: &str) -> Option<&str> {
-    let words: Vec<&str> = code.split(|c: char| !c.is_alphanumeric() && c != '_').collect();
-    let is_vague = |pair: &&[&str]| {
-        matches!(pair[0], "struct" | "enum" | "trait" | "type") && VAGUE_TYPES.contains(&pair[1])
-    };
-    words.windows(2).find(is_vague).map(|pair| pair[1])
+/// Returns the message for a word and the tokens after it.
+fn find_banned_code(word: &str, rest: &[TokenTree]) -> Option<String> {
+    let is_macro = matches!(rest, [bang, TokenTree::Group(_), ..] if is_mark(bang, '!'));
+    let arguments = if is_macro { &rest[1..] } else { rest };
+    match word {
+        "todo" | "unimplemented" if is_macro => Some(format!("`{word}!`: finish it")),
+        "dbg" if is_macro => Some("`dbg!`: remove it, or log through larch-telemetry".to_owned()),
+        "cfg" if starts_with_group(arguments, Delimiter::Parenthesis, "not(test)") => {
+            Some("`not(test)`: tests must run the shipped code: use a setting for the difference".to_owned())
+        }
+        "struct" | "enum" | "trait" | "type" => match rest {
+            [TokenTree::Ident(name), ..] if VAGUE_TYPES.iter().any(|vague| name == vague) => {
+                Some(format!("`{name}`: name the type for what it holds"))
+            }
+            _ => None,
+        },
+        _ => None,
+    }
+}
+
+/// Whether the first token is a pair of brackets around exactly this text.
+fn starts_with_group(tokens: &[TokenTree], delimiter: Delimiter, text: &str) -> bool {
+    let group = tokens.first().and_then(|token| as_group(token, delimiter));
+    group.is_some_and(|group| group.stream().to_string().replace(' ', "") == text)
 }
 
 /// Finds a retired word and its replacement, also inside an identifier. A line that names Loki may quote its keys,

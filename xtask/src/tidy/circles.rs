@@ -5,12 +5,10 @@
 //! each other.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::path::Path;
 
 use super::Violation;
-use super::sources::shipped;
-use crate::failure::Failure;
-use crate::rust_text::{CodePath, paths};
+use super::sources::Source;
+use crate::syntax::CodePath;
 
 /// How many re-exports to follow from a name to its module.
 const MOST_EXPORTS: usize = 8;
@@ -19,12 +17,12 @@ const MOST_EXPORTS: usize = 8;
 type ModulePath = Vec<String>;
 
 /// The modules of a crate, except inline modules.
-type Modules = BTreeMap<ModulePath, Module>;
+type Modules<'a> = BTreeMap<ModulePath, Module<'a>>;
 
-struct Module {
+struct Module<'a> {
     /// The file, relative to the root of the repository.
-    file: String,
-    paths: Vec<CodePath>,
+    file: &'a str,
+    paths: Vec<&'a CodePath>,
 }
 
 /// The first place where a module uses another one.
@@ -36,14 +34,14 @@ struct Arrow<'a> {
 /// Modules with the same parent, each with the modules that it uses.
 type Siblings<'a> = BTreeMap<&'a str, BTreeMap<&'a str, Arrow<'a>>>;
 
-pub(super) fn check(root: &Path) -> Result<Vec<Violation>, Failure> {
+pub(super) fn check(sources: &[Source]) -> Vec<Violation> {
     let mut violations = Vec::new();
-    for modules in find_modules(root)?.values() {
+    for modules in find_modules(sources).values() {
         for siblings in find_arrows(modules).values() {
             check_siblings(siblings, &mut violations);
         }
     }
-    Ok(violations)
+    violations
 }
 
 /// Reports each circle once.
@@ -94,9 +92,9 @@ fn shortest_circle<'a>(siblings: &'a Siblings<'a>, module: &'a str) -> Option<Ve
 }
 
 /// Finds the modules of all crates, by `src` folder.
-fn find_modules(root: &Path) -> Result<BTreeMap<String, Modules>, Failure> {
-    let mut crates: BTreeMap<String, Modules> = BTreeMap::new();
-    for source in shipped(root)? {
+fn find_modules(sources: &[Source]) -> BTreeMap<String, Modules<'_>> {
+    let mut crates: BTreeMap<String, Modules<'_>> = BTreeMap::new();
+    for source in sources {
         let Some((package, file)) = source.path.split_once("/src/") else { continue };
         let mut module: ModulePath = file.trim_end_matches(".rs").split('/').map(str::to_owned).collect();
         let is_root = module.len() == 1 && matches!(module[0].as_str(), "lib" | "main");
@@ -104,19 +102,18 @@ fn find_modules(root: &Path) -> Result<BTreeMap<String, Modules>, Failure> {
             module.pop();
         }
         let modules = crates.entry(format!("{package}/src")).or_default();
-        let paths = paths(&source.text);
         // `lib.rs` and `main.rs` are both the root.
         modules
             .entry(module)
-            .or_insert_with(|| Module { file: source.path.clone(), paths: Vec::new() })
+            .or_insert_with(|| Module { file: &source.path, paths: Vec::new() })
             .paths
-            .extend(paths);
+            .extend(&source.outline.paths);
     }
-    Ok(crates)
+    crates
 }
 
 /// Finds which sibling modules use each other, by parent module.
-fn find_arrows(modules: &Modules) -> BTreeMap<&[String], Siblings<'_>> {
+fn find_arrows<'a>(modules: &'a Modules<'_>) -> BTreeMap<&'a [String], Siblings<'a>> {
     let mut all: BTreeMap<&[String], Siblings<'_>> = BTreeMap::new();
     for (user, module) in modules {
         for path in &module.paths {
@@ -126,7 +123,7 @@ fn find_arrows(modules: &Modules) -> BTreeMap<&[String], Siblings<'_>> {
             // If one module contains the other, they are not siblings.
             let (Some(from), Some(to)) = (user.get(shared), used.get(shared)) else { continue };
             let siblings = all.entry(&user[..shared]).or_default();
-            let arrow = Arrow { file: &module.file, line: path.line };
+            let arrow = Arrow { file: module.file, line: path.line };
             siblings.entry(from).or_default().entry(to).or_insert(arrow);
         }
     }
@@ -134,11 +131,11 @@ fn find_arrows(modules: &Modules) -> BTreeMap<&[String], Siblings<'_>> {
 }
 
 /// Resolves a path to one from the root of the crate. `None` if it leads to another crate.
-fn resolve(modules: &Modules, user: &ModulePath, path: &CodePath) -> Option<ModulePath> {
+fn resolve(modules: &Modules<'_>, user: &ModulePath, path: &CodePath) -> Option<ModulePath> {
     let here = || user.iter().chain(&path.inside).cloned().collect::<ModulePath>();
     let mut rest = path.segments.as_slice();
     let mut from = match rest.first()?.as_str() {
-        "crate" | "$crate" => ModulePath::new(),
+        "crate" => ModulePath::new(),
         "self" | "super" => here(),
         child => {
             let mut module = here();
@@ -146,7 +143,7 @@ fn resolve(modules: &Modules, user: &ModulePath, path: &CodePath) -> Option<Modu
             modules.contains_key(&module).then(here)?
         }
     };
-    if matches!(rest[0].as_str(), "crate" | "$crate" | "self") {
+    if matches!(rest[0].as_str(), "crate" | "self") {
         rest = &rest[1..];
     }
     while let [first, others @ ..] = rest
@@ -160,7 +157,7 @@ fn resolve(modules: &Modules, user: &ModulePath, path: &CodePath) -> Option<Modu
 }
 
 /// Finds the module that defines the name at a path, through re-exports.
-fn module_of<'a>(modules: &'a Modules, path: &ModulePath, most_exports: usize) -> &'a [String] {
+fn module_of<'a>(modules: &'a Modules<'_>, path: &ModulePath, most_exports: usize) -> &'a [String] {
     let mut found: &[String] = &[];
     for (index, name) in path.iter().enumerate() {
         if let Some((module, _)) = modules.get_key_value(&path[..=index]) {

@@ -8,18 +8,20 @@ mod banned;
 mod budgets;
 mod bundle;
 mod circles;
+mod code;
 mod doc_paths;
+mod error_types;
 pub(crate) mod fuzz_targets;
 mod layers;
 mod manifests;
 pub(crate) mod metrics;
 mod module_docs;
 mod promql;
-mod ratchet;
 mod runbooks;
 mod sources;
 #[cfg(test)]
 mod tests;
+mod tuples;
 
 use std::path::Path;
 use std::time::Instant;
@@ -51,12 +53,11 @@ impl std::fmt::Display for Violation {
 type Check = fn(&Path) -> Result<Vec<Violation>, Failure>;
 
 /// Checks that need only the sources. The check of metric names also needs a built `larch`.
-const CHECKS: [Check; 10] = [
+const CHECKS: [Check; 9] = [
     arrows::check,
     manifests::check,
     module_docs::check,
-    budgets::check,
-    circles::check,
+    code::check,
     banned::check,
     doc_paths::check,
     runbooks::check,

@@ -1,29 +1,24 @@
-//! Lists the Rust sources that are part of the shipped binaries.
+//! Tells the Rust sources of the shipped binaries from those of tests.
 
-use crate::failure::Failure;
-use crate::rust_text::{Items, scan};
-use crate::tree::{File, rust_sources};
+use crate::syntax::Outline;
+use crate::tree::File;
 
 pub(super) struct Source {
     pub(super) path: String,
-    pub(super) text: String,
-    pub(super) items: Items,
+    pub(super) outline: Outline,
 }
 
-/// Returns all sources except those that are only compiled for tests.
-pub(super) fn shipped(root: &std::path::Path) -> Result<Vec<Source>, Failure> {
-    let mut sources = Vec::new();
+pub(super) fn is_test(file: &File) -> bool {
+    file.name() == "tests.rs" || file.is_below(&["tests"])
+}
+
+/// Removes the files of each `#[cfg(test)] mod name;`.
+pub(super) fn remove_test_modules(sources: &mut Vec<Source>) {
     let mut test_modules = Vec::new();
-    for file in rust_sources(root)? {
-        if file.name() == "tests.rs" || file.is_below(&["tests"]) {
-            continue;
+    for source in sources.iter() {
+        for module in &source.outline.test_modules {
+            test_modules.push(format!("{}/{module}", folder_of_modules(&source.path)));
         }
-        let text = file.text()?.unwrap_or_default();
-        let items = scan(&text);
-        for module in &items.test_modules {
-            test_modules.push(format!("{}/{module}", folder_of_modules(&file)));
-        }
-        sources.push(Source { path: file.path, text, items });
     }
     sources.retain(|source| {
         let is_test = |module: &String| {
@@ -32,12 +27,11 @@ pub(super) fn shipped(root: &std::path::Path) -> Result<Vec<Source>, Failure> {
         };
         !test_modules.iter().any(is_test)
     });
-    Ok(sources)
 }
 
 /// The folder with the child modules of a file.
-fn folder_of_modules(file: &File) -> String {
-    let (folder, name) = file.path.rsplit_once('/').unwrap_or(("", &file.path));
+fn folder_of_modules(path: &str) -> String {
+    let (folder, name) = path.rsplit_once('/').unwrap_or(("", path));
     match name {
         "lib.rs" | "main.rs" | "mod.rs" => folder.to_owned(),
         _ => format!("{folder}/{}", name.trim_end_matches(".rs")),

@@ -45,8 +45,6 @@ impl Repository {
              [larch-testkit]\nmay_use = [\"larch-types\", \"larch-wal\"]\n\
              [larch-tests]\nmay_use = [\"larch-testkit\"]\n",
         );
-        repository.write("xtask/ratchet/files.txt", "# None.\n");
-        repository.write("xtask/ratchet/functions.txt", "");
         repository.write(".gitignore", "/target\n");
         repository.package("crates/types", "larch-types", "[dependencies]\nregex.workspace = true\n");
         repository.package("crates/testkit", "larch-testkit", "[dependencies]\nlarch-wal.workspace = true\n");
@@ -338,35 +336,29 @@ fn finds_long_functions() {
 }
 
 #[test]
-fn exceptions_only_shrink() {
+fn finds_invalid_rust() {
     let repository = Repository::new();
-    let list = "xtask/ratchet/files.txt";
-    repository.write("crates/wal/src/a.rs", &source(510));
-    repository.write(list, "510 crates/wal/src/a.rs\n");
-    repository.check(&[]);
-    repository.write(list, "509 crates/wal/src/a.rs\n");
-    repository.check(&[("crates/wal/src/a.rs:1", "grew from 509 to 510 lines")]);
-    repository.write(list, "# One.\n511 crates/wal/src/a.rs\n");
-    repository.check(&[(&format!("{list}:2"), "has only 510 lines now: write 510")]);
-    repository.write(list, "510 crates/wal/src/a.rs\n510 crates/wal/src/a.rs\nlong crates/wal/src/a.rs\n");
-    repository.check(&[(&format!("{list}:2"), "is listed twice"), (&format!("{list}:3"), "is not a number")]);
-    repository.write("crates/wal/src/a.rs", &source(500));
-    repository.write(list, "510 crates/wal/src/a.rs\n600 crates/wal/src/gone.rs\n");
-    repository.check(&[
-        (&format!("{list}:1"), "is within the budget now: remove this line"),
-        (&format!("{list}:2"), "there is no `crates/wal/src/gone.rs` any more"),
-    ]);
+    write_modules(&repository, &[("a", "fn a() {}\nfn b() { let = 1; }"), ("b", "fn b() { ) }")]);
+    let message = "this is not valid Rust";
+    repository.check(&[("crates/wal/src/a.rs:3", message), ("crates/wal/src/b.rs:2", message)]);
 }
 
 #[test]
-fn exceptions_for_functions_have_path_and_name() {
+fn finds_assignments_of_tuples_also_in_tests() {
     let repository = Repository::new();
-    let list = "xtask/ratchet/functions.txt";
-    repository.write("crates/wal/src/a.rs", &(source(1) + &function("long", 72) + &function("long", 80)));
-    repository.write(list, "80 crates/wal/src/a.rs long\n");
-    repository.check(&[]);
-    repository.write(list, "72 crates/wal/src/a.rs long\n");
-    repository.check(&[("crates/wal/src/a.rs:74", "this function grew from 72 to 80 lines")]);
+    let code = "fn a() {\nlet (a, b) = (1, 2);\n}";
+    write_modules(&repository, &[("a", code), ("a/tests", code)]);
+    let message = "give each value its own line";
+    repository.check(&[("crates/wal/src/a.rs:3", message), ("crates/wal/src/a/tests.rs:3", message)]);
+}
+
+#[test]
+fn finds_string_errors_outside_tests_and_tools() {
+    let repository = Repository::new();
+    for path in ["crates/wal/src/a.rs", "crates/wal/tests/a.rs", "bench/src/a.rs", "xtask/src/a.rs"] {
+        repository.write(path, "//! A.\npub fn a() -> Result<(), String> {}\n");
+    }
+    repository.check(&[("crates/wal/src/a.rs:2", "this public error is a string")]);
 }
 
 /// Writes the modules of a crate.
@@ -420,20 +412,21 @@ fn parent_and_child_are_no_circle() {
 fn finds_banned_code() {
     let repository = Repository::new();
     for (code, named) in [
-        ("todo!()", "todo!("),
-        ("unimplemented!(\"x\")", "unimplemented!("),
-        ("dbg!(x)", "dbg!("),
-        ("#[ignore]", "#[ignore"),
-        ("#[ignore = \"slow\"]", "#[ignore"),
-        ("#[cfg(not(test))]", "cfg(not(test))"),
-        ("if cfg!(not(test)) {}", "cfg!(not(test))"),
+        ("todo!()", "todo!"),
+        ("m!(unimplemented!(\"x\"))", "unimplemented!"),
+        ("dbg!(x)", "dbg!"),
+        ("#[ignore] fn a() {}", "#[ignore]"),
+        ("#[cfg(not(test))] fn a() {}", "not(test)"),
+        ("if cfg!(not(test)) {}", "not(test)"),
     ] {
         repository.write(
             "crates/wal/src/a.rs",
-            &format!("//! A.\n// {code}\nconst A: &str = r#\"{code}\"#;\n{code}\n"),
+            &format!("//! A.\n// {code}\nconst A: &str = r#\"{code}\"#;\nfn f() {{ {code} }}\n"),
         );
         repository.check(&[("crates/wal/src/a.rs:4", &format!("`{named}`: "))]);
     }
+    write_modules(&repository, &[("a", "#[ignore = \"`soak` runs it\"] fn a() { todo != (1) }")]);
+    repository.check(&[]);
 }
 
 #[test]

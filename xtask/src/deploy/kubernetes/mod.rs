@@ -13,7 +13,6 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use super::flags::Flags;
 use super::image;
 use super::tool::require;
 use crate::failure::Failure;
@@ -30,24 +29,38 @@ const S3_VALUES: &str = "--set=storage.s3.bucket=larch-dev,storage.s3.region=eu-
 /// How long two versions run together.
 const SIDE_BY_SIDE: Duration = Duration::from_secs(60);
 
-pub(crate) fn run(root: &Path, args: &[String]) -> Result<bool, Failure> {
-    let mut flags = Flags::parse(args)?;
-    let options = image::Options::take(&mut flags);
-    let load = flags.take("--load");
-    let previous = flags.take("--previous");
-    let minio = flags.take("--minio").unwrap_or_else(|| MINIO.to_owned());
-    let busybox = flags.take("--busybox").unwrap_or_else(|| BUSYBOX.to_owned());
-    let steps = walk::choose(flags.take("--steps").as_deref().unwrap_or(".."))?;
-    flags.finish()?;
+#[derive(clap::Args)]
+pub(crate) struct Options {
+    #[command(flatten)]
+    build: image::Options,
+    #[arg(long, value_name = "FIRST..LAST", help = format!("Only these steps, or one, of: {}", walk::step_names()))]
+    steps: Option<String>,
+    /// Brings the image to the nodes: 'docker push', 'kind load docker-image'
+    #[arg(long, value_name = "COMMAND")]
+    load: Option<String>,
+    /// The image of an earlier commit, to upgrade from and to go back to
+    #[arg(long, value_name = "NAME:TAG")]
+    previous: Option<String>,
+    /// The image of MinIO, the S3 server of the test
+    #[arg(long, value_name = "NAME:TAG", default_value = MINIO)]
+    minio: String,
+    /// The image of BusyBox, for the pods whose logs the agent reads
+    #[arg(long, value_name = "NAME:TAG", default_value = BUSYBOX)]
+    busybox: String,
+}
+
+pub(crate) fn run(root: &Path, options: Options) -> Result<bool, Failure> {
+    let Options { build, steps, load, previous, minio, busybox } = options;
+    let steps = walk::choose(steps.as_deref().unwrap_or(".."))?;
     // The default context of kubectl may be a production cluster.
     #[expect(clippy::disallowed_methods, reason = "a variable of kubectl, not a setting")]
     let kubeconfig = std::env::var_os("KUBECONFIG").unwrap_or_default();
     ensure(!kubeconfig.is_empty(), "KUBECONFIG is not set: let it name a cluster for tests")?;
-    let image = image_values(&options.tag)?;
+    let image = image_values(&build.tag)?;
 
-    image::make(root, &options)?;
+    image::make(root, &build)?;
     if let Some(load) = load {
-        require(Command::new("sh").args(["-c", &format!("{load} \"$0\""), &options.tag]))?;
+        require(Command::new("sh").args(["-c", &format!("{load} \"$0\""), &build.tag]))?;
     }
     Namespace::with(root, |namespace| {
         if walk::needs_bucket(&steps) {

@@ -67,13 +67,18 @@ const MISTAKES: [(&str, &str); 13] = [
     ("--set=rules.fake.files.a.groups[0].name=a,rules.fake.files.a.groups[0].rules[0].alert=A", "rule files"),
 ];
 
+pub(super) fn step_names() -> String {
+    STEPS.map(|step| step.name).join(", ")
+}
+
 /// Parses `FIRST..LAST`, where either may be missing, or the name of one step.
 pub(super) fn choose(text: &str) -> Result<Range<usize>, Failure> {
     let (first, last) = text.split_once("..").unwrap_or((text, text));
     let find = |name: &str, default: usize| match STEPS.iter().position(|step| step.name == name) {
         None if name.is_empty() => Ok(default),
-        found => found
-            .ok_or_else(|| Failure::new(format!("`{name}` is not a step; `cargo xtask help` lists them"))),
+        found => {
+            found.ok_or_else(|| Failure::new(format!("`{name}` is not a step: choose from {}", step_names())))
+        }
     };
     let steps = find(first, 0)?..find(last, STEPS.len() - 1)? + 1;
     ensure(!steps.is_empty(), &format!("`{first}` comes after `{last}`"))?;
