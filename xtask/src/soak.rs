@@ -9,13 +9,29 @@ use crate::peers::find;
 /// Cases of each `proptest!`, whatever number it names.
 const PROPERTY_CASES: &str = "2048";
 
+#[derive(clap::Subcommand)]
+pub(crate) enum Part {
+    /// Only the faults in network namespaces; they need root, ip, nft and minio
+    Network {
+        /// Use debug binaries and a light load
+        #[arg(long)]
+        debug: bool,
+    },
+    /// Only a rolling upgrade from an older larch
+    Upgrade {
+        /// The older binary
+        path: String,
+        /// Use debug binaries
+        #[arg(long)]
+        debug: bool,
+    },
+}
+
 /// Returns whether all tests passed.
-pub(crate) fn run(root: &Path, arguments: &[String]) -> Result<bool, Failure> {
-    match Vec::from_iter(arguments.iter().map(String::as_str))[..] {
-        [] => all(root),
-        ["network"] => network(root, false),
-        ["network", "--debug"] => network(root, true),
-        _ => Err(Failure::new("usage: cargo xtask soak [network [--debug]]")),
+pub(crate) fn run(root: &Path, only: Option<Part>) -> Result<bool, Failure> {
+    match only {
+        None => all(root),
+        Some(Part::Network { debug }) => network(root, debug),
     }
 }
 
