@@ -3,6 +3,7 @@
 mod applications;
 mod clippy;
 mod deny;
+mod features;
 mod interface;
 mod test_run;
 
@@ -33,9 +34,10 @@ struct StepReport {
     skipped: Vec<String>,
 }
 
-const STEPS: [Step; 10] = [
+const STEPS: [Step; 11] = [
     Step { name: "format", run: format },
     Step { name: "tidy", run: check_sources },
+    Step { name: "features", run: features::run },
     Step { name: "deny", run: deny::run },
     Step { name: "build", run: build },
     Step { name: "tests", run: test_run::run },
