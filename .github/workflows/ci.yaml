@@ -27,7 +27,7 @@ jobs:
       matrix:
         # The steps after `build` use its binaries.
         include:
-          - { name: lints, steps: format tidy deny clippy, cache: lints, saves-cache: true }
+          - { name: lints, steps: format tidy features deny clippy, cache: lints, saves-cache: true }
           - { name: tests, steps: build tests metric-names, cache: build, saves-cache: true }
           - { name: web interface, steps: build interface, cache: build, saves-cache: false }
           - { name: deployment and examples, steps: build applications deploy, cache: build, saves-cache: false }

@@ -49,7 +49,7 @@ enum Command {
     Tidy,
     /// Run the steps of CI
     Ci {
-        /// Only these of: format, tidy, deny, build, tests, metric-names, interface, applications, deploy, clippy
+        /// Only these of: format, tidy, features, deny, build, tests, metric-names, interface, applications, deploy, clippy
         #[arg(value_name = "STEP")]
         steps: Vec<String>,
     },
@@ -84,7 +84,8 @@ enum Command {
     /// Run Larch against the real programs that are installed
     ///
     /// Runs rules against Prometheus and Alertmanager, the Python client of MCP against larchctl, and tokens and logins
-    /// against oidc-provider. Then runs keycloak, clients, agent, duckdb and panels.
+    /// against oidc-provider. Tests the stores on MinIO and Azurite, and the API with Schemathesis. Then runs keycloak,
+    /// clients, agent, duckdb and panels.
     Peers,
     /// Let larch-agent read from Docker, podman, the journal, rsyslog and logrotate, if they are installed
     Agent {
@@ -164,7 +165,9 @@ fn run(command: Command) -> Result<bool, Failure> {
 
 fn run_peers(root: &Path) -> Result<bool, Failure> {
     Ok(peers::run(root)?
+        && stores::run(root)?
         && mcp::run(root)?
+        && schemathesis::run(root)?
         && oidc::run(root)?
         && oidc::run_keycloak(root, None)?
         && clients::run(root, None, &[])?

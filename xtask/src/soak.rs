@@ -17,14 +17,6 @@ pub(crate) enum Part {
         #[arg(long)]
         debug: bool,
     },
-    /// Only a rolling upgrade from an older larch
-    Upgrade {
-        /// The older binary
-        path: String,
-        /// Use debug binaries
-        #[arg(long)]
-        debug: bool,
-    },
 }
 
 /// Returns whether all tests passed.

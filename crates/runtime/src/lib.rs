@@ -55,13 +55,11 @@ pub use reload::FileWatch;
 pub use scope::{LateTasks, Scope, TaskFailure};
 
 pub use server::{
-    AdminPages, BodyError, BoundedBody, BuildDetails, ExtraPort, FramePoll, Guard, Handlers, MemberTrust, Routes, SECRET_HEADERS,
-    Server, data_bytes, intercept_body, json, mark_authenticated, plain, raise_descriptor_limit, success,
+    AdminPages, BodyError, BoundedBody, BuildDetails, ExtraPort, FramePoll, Guard, Handlers, MemberTrust,
+    Routes, SECRET_HEADERS, Server, data_bytes, intercept_body, json, mark_authenticated, plain,
+    raise_descriptor_limit, success,
 };
 pub use settings::{ClientAuthType, ServerSettings, ServerTlsSettings, client_tls_files};
 pub use signal::Signals;
-pub use tls::{
-    CertificateNames, ClientCertificates, ClusterKey, Keyring, MEMBER_PROTOCOL,
-    MemberConnector,
-};
+pub use tls::{CertificateNames, ClientCertificates, ClusterKey, Keyring, MEMBER_PROTOCOL, MemberConnector};
 pub use watch::OrderedWatch;

@@ -4,7 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use larch_types::{DeleteRequestId, SegmentId, TenantId, Timestamp};
 
-use super::document::{DeleteReport, InvalidDeleteDocument, LogEntry, MAX_BYTES, NewDelete, RemovedRows, check_version, decode, encode,};
+use super::document::{
+    DeleteReport, InvalidDeleteDocument, LogEntry, MAX_BYTES, NewDelete, RemovedRows, check_version, decode,
+    encode,
+};
 use super::known::Part;
 use super::{DeleteRequest, Deletes, key, log_key, part_of};
 use crate::key::Key;

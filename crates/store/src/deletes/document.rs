@@ -76,7 +76,9 @@ struct Versioned<T> {
 pub enum InvalidDeleteDocument {
     #[error(transparent)]
     Json(#[from] serde_json::Error),
-    #[error("it has version {0}, but this program reads only version {VERSION}: use the build of Larch that wrote it")]
+    #[error(
+        "it has version {0}, but this program reads only version {VERSION}: use the build of Larch that wrote it"
+    )]
     Version(u32),
     #[error(transparent)]
     Query(#[from] larch_logql::ParseError),

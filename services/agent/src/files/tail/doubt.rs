@@ -11,7 +11,7 @@ use crate::files::candidate::{Candidate, MAX_COPY_AGE_NANOS};
 use crate::files::content::Content;
 use crate::files::disk::{FileIdentity, Stat};
 use crate::files::mark;
-use crate::files::names::{origins,scheme};
+use crate::files::names::{origins, scheme};
 use crate::files::view::View;
 
 /// A path has one scheme, unless its rotation was configured anew.

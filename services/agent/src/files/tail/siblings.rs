@@ -26,7 +26,7 @@ pub(super) struct Siblings {
     /// The newest uncompressed ones, as they were last seen.
     watched: Vec<Sibling>,
     checked: Monotonic,
- unreadable: BTreeMap<FileIdentity, Unreadable>,
+    unreadable: BTreeMap<FileIdentity, Unreadable>,
     /// The compressed ones that expand too much.
     pub(super) oversized: BTreeMap<FileIdentity, Stat>,
 }
