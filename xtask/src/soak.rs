@@ -36,6 +36,9 @@ fn packages(root: &Path) -> Result<bool, Failure> {
     let mut test = Command::new("cargo");
     test.current_dir(root).args(["test", "--release", "--workspace", "--exclude", "larch-tests"]);
     test.env("LARCH_SOAK", "1").env("PROPTEST_CASES", PROPERTY_CASES);
+    // Most cases run only here, so they need the checks of a debug build.
+    test.env("CARGO_PROFILE_RELEASE_OVERFLOW_CHECKS", "true");
+    test.env("CARGO_PROFILE_RELEASE_DEBUG_ASSERTIONS", "true");
     passes(test)
 }
 

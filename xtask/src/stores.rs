@@ -26,9 +26,6 @@ const KEY: &str = "dGVzdHRlc3R0ZXN0";
 
 /// Returns whether the installed stores passed.
 pub(crate) fn run(root: &Path) -> Result<bool, Failure> {
-    println!(
-        "skipped: Google Cloud Storage, because its emulators lack the multipart uploads of the XML API"
-    );
     Ok(minio(root)? && azurite(root)?)
 }
 

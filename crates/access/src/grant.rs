@@ -1,7 +1,5 @@
 //! Grants: roles for some tenants, optionally only for some streams.
 
-use std::fmt;
-
 use larch_logql::{ParseError, check_matcher_regexes, parse_any_selector};
 use larch_proto::{AccessPolicy, Selector};
 use larch_types::{InvalidTenant, TenantId, quoted};

@@ -242,8 +242,8 @@ fn check_merge(id: u128, inputs: &[MergeInput], hidden: HiddenRows, expected: &R
         for row in (0..chunk.rows()).step_by(7) {
             let found = resolve(filter.field(&chunk.lines(&mut decoder).unwrap().get(row)[3..20]));
             assert!(found.contains(number));
-            probes = probes + 1;
-            hits = hits + found.len();
+            probes += 1;
+            hits += found.len();
             for (name, value) in chunk.row_metadata(row, &mut decoder).unwrap() {
                 assert!(resolve(filter.metadata(name, value, OrdinalSet::all(chunks))).contains(number));
             }
@@ -263,7 +263,7 @@ fn count_copies(inputs: &[MergeInput], hidden: HiddenRows) -> usize {
     let streams = plan::list_streams(&open).unwrap();
     let stop = StopFlag::default();
     let writer = SegmentWriter::new(provenance(9, Vec::new()), Effort::Merged);
-    let steps = Merge::new(&open, &streams, writer, &stop).schedule();
+    let steps = schedule::interleave(&streams, &mut Merge::new(&open, &streams, writer, &stop).copied);
     steps.iter().filter(|step| matches!(step, Step::Copy { .. })).count()
 }
 

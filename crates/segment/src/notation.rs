@@ -172,7 +172,7 @@ fn parse_address(text: &[u8]) -> Option<(Number, usize)> {
             return None;
         }
         digits = digits << 8 | octet;
-        at = at + len;
+        at += len;
     }
     Some((Number { digits, format: 0 }, at))
 }

@@ -29,11 +29,13 @@ pub struct AlertInput<'a> {
     /// Time of the evaluation in nanoseconds since 1970.
     pub now: i64,
     /// Runs an instant query for the function `query`. An error fails the execution with its text.
-    pub query: &'a dyn Fn(&str) -> Result<Vec<AlertSample>, Box<dyn Error>>,
+    pub query: &'a dyn Fn(&str) -> AlertQueryResult,
     /// Returns whether the execution was cancelled. It is called regularly; if it returns true, the execution fails.
     pub is_stopped: &'a dyn Fn() -> bool,
     pub work: &'a AlertWork,
 }
+
+type AlertQueryResult = Result<Vec<AlertSample>, Box<dyn Error>>;
 
 /// State that the executions for one rule share: compiled regexes, results of queries, and the steps that they took.
 #[derive(Debug, Default)]

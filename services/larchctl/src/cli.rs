@@ -172,7 +172,7 @@ fn with_command_first(mut words: Vec<OsString>) -> Vec<OsString> {
     let mut names = 0;
     while let Some(inner) = words.get(1 + first + names).and_then(|word| command.find_subcommand(word)) {
         command = inner;
-        names = names + 1;
+        names += 1;
     }
     words[1..1 + first + names].rotate_right(names);
     words

@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use http::Request;
 use http::header::CONTENT_TYPE;
-use larch_client::{Client, ClientError, ClientOptions, Credentials, Retries, TlsOptions};
+use larch_client::{Client, ClientError, ClientOptions, Credentials, Proxies, Retries, TlsOptions};
 use larch_types::Secret;
 use serde_json::Value;
 
@@ -37,6 +37,7 @@ async fn send(request: Request<Bytes>) -> Result<Value, Failure> {
     let options = ClientOptions {
         credentials: Some(Credentials::Bearer(Secret::new(token.trim()))),
         tls: TlsOptions { ca_file: Some(format!("{ACCOUNT}/ca.crt").into()), client_certificate: None },
+        proxies: Proxies::NONE,
         retries: Retries::NONE,
         timeout: TIMEOUT,
         max_response_bytes: MAX_BYTES,

@@ -31,7 +31,10 @@ pub(super) fn metric_names(expression: &str) -> Vec<&str> {
             }
         }
         match c {
-            '"' | '\'' | '`' => (quote, escaped) = (Some(c), false),
+            '"' | '\'' | '`' => {
+                quote = Some(c);
+                escaped = false;
+            }
             '{' => braces += 1,
             '}' => braces = braces.saturating_sub(1),
             _ => {}

@@ -87,7 +87,7 @@ impl LogQuery {
             self.read_block(rows, block, order, pages, decoder, entries)?;
             self.publish_rank(entries);
             remaining = rest;
-            block_rows = block_rows * 4;
+            block_rows *= 4;
         }
         Ok(())
     }

@@ -300,8 +300,8 @@ fn matches_the_reference_on_values_from_slots() {
     let mut rows = 0;
     for seed in soak::seeds(40, 2000) {
         run(seed, &VALUED, &mut |rng| rng.one_of(&VALUES).to_owned(), &mut |_, by_columns| {
-            total = total + by_columns;
-            rows = rows + 240;
+            total += by_columns;
+            rows += 240;
         });
     }
     assert!(total * 4 > rows, "evaluated by columns: {total} of {rows} rows");

@@ -157,10 +157,7 @@ async fn a_silent_member_is_noticed_and_avoided() {
 async fn requests_go_only_to_a_process_with_the_secret() {
     let receiver = Receiver::start().await;
     let forwarder = forwarder(receiver.address).await;
-    forwarder
-        .members
-        .keyring()
-        .change(|keys| keys.keys = vec![ClusterKey::derive(Secret::new("x")).unwrap()]);
+    forwarder.members.keyring().set_keys(vec![ClusterKey::derive(Secret::new("x")).unwrap()]);
     let (status, body) = text(forwarder.routes(&[]).oneshot(push("")).await.unwrap()).await;
     assert!(status == 503 && body.contains("has not proved that it has the cluster's secret"), "{body}");
 }

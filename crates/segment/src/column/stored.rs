@@ -85,8 +85,8 @@ impl StoredColumn {
         if depth == 0 || left.nodes == 0 || count > left.values {
             return Err(head.cursor.corrupt("columns are too deep or too large"));
         }
-        left.values = left.values - count;
-        left.nodes = left.nodes - 1;
+        left.values -= count;
+        left.nodes -= 1;
         let codec = match head.cursor.u8()? {
             TEXT => Codec::Text(TextColumn::read(head)?),
             DICTIONARY => {

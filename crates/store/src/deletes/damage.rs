@@ -111,7 +111,7 @@ impl Deletes {
         let key = document.key(tenant)?;
         let refused = |problem| ObjectError::Document { key: key.to_string(), problem };
         match self.0.store.get(&key, MAX_BYTES).await {
-            Ok(bytes) => check_version(&bytes).map_err(refused)?,
+            Ok(bytes) => check_version(&bytes).map_err(|error| refused(error.to_string()))?,
             Err(error) if error.failure().is_transient() => return Err(error.into()),
             Err(_) => {}
         }

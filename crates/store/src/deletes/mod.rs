@@ -419,7 +419,8 @@ impl Deletes {
 
     async fn get_document<T: serde::de::DeserializeOwned>(&self, key: &Key) -> Result<T, ObjectError> {
         let bytes = self.0.store.get(key, document::MAX_BYTES).await?;
-        check_version(&bytes).map_err(|problem| ObjectError::Document { key: key.to_string(), problem })?;
+        check_version(&bytes)
+            .map_err(|error| ObjectError::Document { key: key.to_string(), problem: error.to_string() })?;
         decode(&bytes).map_err(|error| damaged(key.as_str(), &error.to_string()))
     }
 

@@ -229,7 +229,7 @@ fn scaled_down(mut value: f64, base: f64, units: [&'static str; 8]) -> (f64, &'s
         if value.abs() < base {
             break;
         }
-        value = value / base;
+        value /= base;
         unit = next;
     }
     (value, unit)
@@ -241,7 +241,7 @@ fn scaled_up(mut value: f64) -> (f64, &'static str) {
         if value.abs() >= 1.0 {
             break;
         }
-        value = value * 1000.0;
+        value *= 1000.0;
         unit = next;
     }
     (value, unit)

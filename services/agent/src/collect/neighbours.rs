@@ -94,7 +94,7 @@ impl<'a> Neighbours<'a> {
         let lane = self.lane;
         let mut sorting = Sorting::default();
         let mut identities = BTreeSet::new();
-        let is_sought = |inode| self.known.values().any(|index| tracks[*index].tail.seeks(inode));
+        let is_sought = |stat| self.known.values().any(|index| tracks[*index].tail.seeks(stat));
         for (path, access) in self.found {
             let track = self.known.get(path);
             let doubt = self.doubts.get(path.as_path());
@@ -126,7 +126,7 @@ impl<'a> Neighbours<'a> {
             let is_cleared = doubt.is_none_or(|doubt| {
                 doubt.distinct == Some(stat.identity) && !tracks[doubt.base].is_searching()
             });
-            if lane.claims.sight(stat.identity, path, moment.now) || is_sought(stat.identity.inode) {
+            if lane.claims.sight(stat.identity, path, moment.now) || is_sought(stat) {
                 continue;
             }
             if !is_cleared && stat.size > 0 {

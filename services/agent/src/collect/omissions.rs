@@ -9,7 +9,7 @@ use larch_types::{Monotonic, Span};
 use tracing::warn;
 
 use super::file_track::FileTrack;
-use super::lane::{Lane, Moment};
+use super::lane::{ClientLane, Moment};
 use crate::files::{Disk, is_compressed_name};
 
 /// A writer that goes on is reported this often, which keeps the alert firing.
@@ -64,7 +64,7 @@ impl Omissions {
     }
 
     /// Warns of each of a job's `rotated_directories` that none of its first files has.
-    pub(super) fn check_rotated_directories(&mut self, lane: &Arc<Lane>, tracks: &[FileTrack]) {
+    pub(super) fn check_rotated_directories(&mut self, lane: &Arc<ClientLane>, tracks: &[FileTrack]) {
         let job = &lane.job;
         if job.format.rotated_directories.is_empty() || self.checked.contains(&job.name) {
             return;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::candidate::Candidate;
 use super::content::{Content, Measurement, STEP_BYTES, check_expansion};
-use super::disk::{Identity, Stat};
+use super::disk::{FileIdentity, Stat};
 use super::mark::{self, TAIL_BYTES};
 use crate::ledger::Mark;
 
@@ -14,7 +14,7 @@ use crate::ledger::Mark;
 const MIN_BYTES: u64 = 64 << 10;
 
 #[derive(Default)]
-pub(super) struct Surveys(BTreeMap<Identity, Survey>);
+pub(super) struct Surveys(BTreeMap<FileIdentity, Survey>);
 
 struct Survey {
     stat: Stat,

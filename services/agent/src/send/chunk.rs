@@ -101,7 +101,7 @@ impl Chunk {
                 return Some(rest);
             }
             end = next;
-            rows = rows + 1;
+            rows += 1;
         }
         None
     }

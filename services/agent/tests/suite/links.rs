@@ -64,10 +64,9 @@ async fn links_lead_only_to_files_that_their_owner_may_read() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root; `cargo xtask soak` runs it"]
 async fn the_file_of_another_user_in_a_shared_directory_is_no_rotated_file() {
-    if !rustix::process::geteuid().is_root() {
-        return eprintln!("skipped: only root can create the files of another user");
-    }
+    assert!(rustix::process::geteuid().is_root(), "only root can create the files of another user");
     for (pattern, is_matched) in [("logs/app.log", false), ("logs/*", true)] {
         let temporary = tempfile::tempdir().unwrap();
         let folder = temporary.path();

@@ -3,7 +3,7 @@
 //! The Helm chart runs it before each upgrade and rollback. An ingester that only stops would count as missing.
 
 use clap::Args;
-use larch_client::{Client, Ring};
+use larch_client::{Client, ClientOptions, Proxies, Ring};
 use larch_routes::cluster::RingMember;
 
 use super::ring::{connect_to_ring, read_ring};
@@ -73,12 +73,14 @@ impl ScaleArgs {
 /// Calls each ingester with the scheme and port of `entry`, because the ring has only its gRPC address.
 async fn prepare(entry: &Server, surplus: &[&RingMember]) -> Result<String, Failure> {
     let mut names = Vec::new();
+    // A proxy must not see the key, and may not reach the pods.
+    let options = ClientOptions { proxies: Proxies::NONE, ..entry.options.clone() };
     for ingester in surplus {
         let address = &ingester.address;
         let (host, _) = address
             .rsplit_once(':')
             .ok_or_else(|| Failure::Server(format!("{address:?} is not host:port")))?;
-        Client::new(entry.endpoint.with_host(host)?, &entry.options)?.prepare_shutdown().await?;
+        Client::new(entry.endpoint.with_host(host)?, &options)?.prepare_shutdown().await?;
         names.push(ingester.name.as_str());
     }
     if names.is_empty() {

@@ -127,8 +127,8 @@ impl<'a> PartWriter<'a> {
             let slice = Range { start, end: start.plus(Span::from_nanos(self.size.nanos)) };
             match self.attempt(slice, &path).await? {
                 ExportAttempt::Written { rows, bytes } => {
-                    part.rows = part.rows + rows;
-                    part.bytes = part.bytes + bytes;
+                    part.rows += rows;
+                    part.bytes += bytes;
                     part.reached = slice.end.nanos();
                     part.is_read = slice.end == whole.end;
                     self.size.grow(rows);

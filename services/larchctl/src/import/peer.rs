@@ -81,7 +81,7 @@ impl Peer {
                 progress.note(format_args!("{:?}: {error}; next try in {} s", self.side, pause.as_secs()));
             }
             self.paused_until.set(self.paused_until.get().max(Instant::now() + pause));
-            retries = retries + 1;
+            retries += 1;
             pause = (pause * 2).min(LONGEST_PAUSE);
         }
     }

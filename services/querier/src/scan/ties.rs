@@ -120,7 +120,7 @@ fn contested_streams(parts: &[PlanPart], read: &Read) -> Vec<ContestedStream> {
     streams.dedup_by(|next, one| {
         let is_same = next.place == one.place;
         if is_same {
-            one.rows = one.rows + next.rows;
+            one.rows += next.rows;
             one.key = one.key.wrapping_add(next.key);
         }
         is_same

@@ -4,6 +4,7 @@ use std::io;
 
 use super::Tail;
 use crate::files::content::{Content, STEP_BYTES};
+use crate::files::disk::Stat;
 use crate::files::mark::TAIL_BYTES;
 use crate::ledger::Block;
 
@@ -13,10 +14,14 @@ impl Tail {
         self.surveys.step().then_some(STEP_BYTES)
     }
 
-    /// Whether a file with this inode may be one that the waiting search will find again.
-    pub(crate) fn seeks(&self, inode: u64) -> bool {
+    /// Whether this file may be one that the waiting search will find again. A new file can reuse an inode.
+    pub(crate) fn seeks(&self, stat: Stat) -> bool {
         self.surveys.running().is_some()
-            && self.files.iter().any(|file| file.content.is_none() && file.state.mark.inode == inode)
+            && self.files.iter().any(|file| {
+                file.content.is_none()
+                    && file.state.mark.inode == stat.identity.inode
+                    && file.state.created == stat.created
+            })
     }
 
     /// Decodes a part of the way to the block, or to the unread lines. Returns the number of bytes, unless it is there.

@@ -75,7 +75,7 @@ impl Splitter {
             }
             let (bytes, rest) = chunk.split_at(chunk.len().min(self.missing));
             chunk = rest;
-            self.missing = self.missing - bytes.len();
+            self.missing -= bytes.len();
             let line = bytes.strip_suffix(b"\n").filter(|_| self.missing == 0);
             self.keep(line.unwrap_or(bytes));
             if self.missing == 0 {
