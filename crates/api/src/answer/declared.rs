@@ -7,7 +7,7 @@ use serde::Serialize;
 use super::Statistics;
 use super::body::{Envelope, JsonBody};
 use super::statistics::{Fractions, statistics};
-use super::strings::string_array;
+use super::strings::{string_array, to_text};
 
 impl JsonBody {
     /// The whole response of a route.
@@ -52,14 +52,6 @@ pub(super) fn begin_answer(warnings: &[String]) -> Vec<u8> {
 
 pub(super) fn write_value(out: &mut Vec<u8>, value: &impl Serialize) {
     escape_for_html(out, &to_text(value));
-}
-
-#[expect(
-    clippy::expect_used,
-    reason = "only maps whose keys are no strings fail, and no declared type has one"
-)]
-pub(super) fn to_text(value: &impl Serialize) -> String {
-    serde_json::to_string(value).expect("a declared type")
 }
 
 /// JSON has these characters only inside of strings.

@@ -9,7 +9,7 @@ use larch_routes::answer::{
 };
 use larch_types::Timestamp;
 
-use super::declared::to_text;
+use super::strings::to_text;
 use crate::request::Form;
 
 /// One piece of a query.

@@ -92,6 +92,14 @@ fn hex_digit(nibble: u8) -> u8 {
     b"0123456789abcdef"[usize::from(nibble & 0xf)]
 }
 
+#[expect(
+    clippy::expect_used,
+    reason = "only maps whose keys are no strings fail, and no declared type has one"
+)]
+pub(super) fn to_text(value: &impl serde::Serialize) -> String {
+    serde_json::to_string(value).expect("a declared type")
+}
+
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
