@@ -34,8 +34,8 @@ export interface Caller {
 }
 
 export interface Call<R extends Route> extends Partial<Caller> {
-parameters?: Parameters<R>;
-body?: Routes[R]["body"];
+  parameters?: Parameters<R>;
+  body?: Routes[R]["body"];
   headers?: Record<string, string>;
 }
 
@@ -56,18 +56,22 @@ export function now(): number {
 
 /** The interface is at `PREFIX/ui/`, and the API at `PREFIX/`. */
 export function address<R extends Route>(route: R, parameters?: Parameters<R>): URL {
-let path = route.slice(route.indexOf("/"));
-const search = new URLSearchParams();
-for (const [name, values = []] of Object.entries(parameters ?? {})) {
-if (path.includes(`{${name}}`)) path = path.replace(`{${name}}`, encodeURIComponent(String(values)));
-else for (const value of [values].flat()) search.append(name, String(value));
-}
-const url = new URL(`..${path}`, location.href);
-url.search = search.toString();
-return url;
+  let path = route.slice(route.indexOf("/"));
+  const search = new URLSearchParams();
+  for (const [name, values = []] of Object.entries(parameters ?? {})) {
+    if (path.includes(`{${name}}`)) path = path.replace(`{${name}}`, encodeURIComponent(String(values)));
+    else for (const value of [values].flat()) search.append(name, String(value));
+  }
+  const url = new URL(`..${path}`, location.href);
+  url.search = search.toString();
+  return url;
 }
 
-export async function getJson<R extends Route>(route: R, call: Call<R>, reviver?: Reviver): Promise<Result<R>> {
+export async function getJson<R extends Route>(
+  route: R,
+  call: Call<R>,
+  reviver?: Reviver,
+): Promise<Result<R>> {
   const text = await request(route, call);
   try {
     return JSON.parse(text, reviver);

@@ -44,18 +44,23 @@ export function rangeParameters(range: Range) {
 }
 
 /** Waits for the answer to a request that has just been sent. */
-export async function withCost<T extends api.Cost>(request: Promise<{ data: T; warnings?: string[] }>): Promise<{ data: T; cost: Cost }> {
-const started = performance.now();
-const { data, warnings = [] } = await request;
-const bytes = data.stats?.summary.totalBytesProcessed ?? 0;
-return { data, cost: { milliseconds: performance.now() - started, bytes, warnings } };
+export async function withCost<T extends api.Cost>(
+  request: Promise<{ data: T; warnings?: string[] }>,
+): Promise<{ data: T; cost: Cost }> {
+  const started = performance.now();
+  const { data, warnings = [] } = await request;
+  const bytes = data.stats?.summary.totalBytesProcessed ?? 0;
+  return { data, cost: { milliseconds: performance.now() - started, bytes, warnings } };
 }
 
 function withLabels(rows: api.ListedRow[], streams: Labels[]): Row[] {
   return rows.map(({ stream, ...row }) => ({ ...row, labels: streams[stream] ?? {} }));
 }
 
-export async function readRows(caller: Caller, parameters: Parameters<"GET /larch/api/v1/rows">): Promise<RowPage> {
+export async function readRows(
+  caller: Caller,
+  parameters: Parameters<"GET /larch/api/v1/rows">,
+): Promise<RowPage> {
   const { data, cost } = await withCost(getJson("GET /larch/api/v1/rows", { ...caller, parameters }));
   return { ...cost, rows: withLabels(data.rows, data.streams), next: data.next };
 }
@@ -71,7 +76,12 @@ export async function readContext(caller: Caller, parameters: Parameters<"GET /l
   };
 }
 
-export async function readFields(caller: Caller, query: string, range: Range, more: Partial<Parameters<"GET /larch/api/v1/fields">> = {}) {
+export async function readFields(
+  caller: Caller,
+  query: string,
+  range: Range,
+  more: Partial<Parameters<"GET /larch/api/v1/fields">> = {},
+) {
   const parameters = { query, ...rangeParameters(range), ...more };
   const { data, cost } = await withCost(getJson("GET /larch/api/v1/fields", { ...caller, parameters }));
   return { ...data, warnings: cost.warnings };
@@ -83,13 +93,15 @@ export function readMetrics(caller: Caller, query: string, range: Range, step: n
 }
 
 export function readMetricsAt(caller: Caller, query: string, time: number): Promise<Metrics> {
-  return readSeries(getJson("GET /loki/api/v1/query", { ...caller, parameters: { query, time: isoTime(time) } }));
+  return readSeries(
+    getJson("GET /loki/api/v1/query", { ...caller, parameters: { query, time: isoTime(time) } }),
+  );
 }
 
 async function readSeries(request: Promise<api.QueryDataAnswer>): Promise<Metrics> {
-const { data, cost } = await withCost(request);
-const series = [];
-for (const { metric, values } of seriesOf(data)) {
+  const { data, cost } = await withCost(request);
+  const series = [];
+  for (const { metric, values } of seriesOf(data)) {
     const points = new Map<number, number>();
     for (const [seconds, text] of values) {
       points.set(Math.round(seconds * SECOND), Number(text.replace("Inf", "Infinity")));
@@ -100,15 +112,21 @@ for (const { metric, values } of seriesOf(data)) {
 }
 
 function seriesOf(data: api.QueryData): api.Series[] {
-if (data.resultType === "vector") return data.result.map(({ metric, value }) => ({ metric, values: [value] }));
-if (data.resultType === "scalar") return [{ metric: {}, values: [data.result] }];
-return data.resultType === "matrix" ? data.result : [];
+  if (data.resultType === "vector")
+    return data.result.map(({ metric, value }) => ({ metric, values: [value] }));
+  if (data.resultType === "scalar") return [{ metric: {}, values: [data.result] }];
+  return data.resultType === "matrix" ? data.result : [];
 }
 
 /** Lists the names of labels, or with `name` the values of one. */
 export async function readLabels(caller: Caller, range: Range, name = "", query?: string): Promise<string[]> {
   const parameters = { query, ...rangeParameters(range) };
-const { data } = name ? await getJson("GET /loki/api/v1/label/{name}/values", { ...caller, parameters: { name, ...parameters } }) : await getJson("GET /loki/api/v1/labels", { ...caller, parameters });
+  const { data } = name
+    ? await getJson("GET /loki/api/v1/label/{name}/values", {
+        ...caller,
+        parameters: { name, ...parameters },
+      })
+    : await getJson("GET /loki/api/v1/labels", { ...caller, parameters });
   return data ?? [];
 }
 
@@ -118,7 +136,10 @@ export async function readPatterns(caller: Caller, query: string, range: Range, 
 }
 
 /** Runs the query again, without the cache. */
-export async function explain(caller: Caller, parameters: Parameters<"GET /loki/api/v1/query_range">): Promise<api.PieceReport[]> {
+export async function explain(
+  caller: Caller,
+  parameters: Parameters<"GET /loki/api/v1/query_range">,
+): Promise<api.PieceReport[]> {
   const answer = await getJson("GET /loki/api/v1/query_range", {
     ...caller,
     parameters: { ...parameters, explain: true },

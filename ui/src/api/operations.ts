@@ -27,9 +27,11 @@ export function readUsageOfAll({ signal }: Caller, parameters: Parameters<"GET /
   return getJson("GET /cluster/usage", { signal, parameters });
 }
 
-export async function readCostlyQueries(caller: Caller, parameters: Parameters<"GET /larch/api/v1/usage/queries">) {
-  return (await getJson("GET /larch/api/v1/usage/queries", { ...caller, parameters }))
-    .queries;
+export async function readCostlyQueries(
+  caller: Caller,
+  parameters: Parameters<"GET /larch/api/v1/usage/queries">,
+) {
+  return (await getJson("GET /larch/api/v1/usage/queries", { ...caller, parameters })).queries;
 }
 
 export async function readKeys({ signal }: Caller) {

@@ -88,7 +88,7 @@ export interface Routes {
   "GET /cluster/usage/queries": { parameters: { from?: string; to?: string; limit?: number; tenant?: string }; body: never; response: api.CostlyQueriesReport };
   "GET /": { parameters: Record<string, never>; body: never; response: never };
   "GET /larch/api/v1/openapi.json": { parameters: Record<string, never>; body: never; response: Record<string, unknown> };
-  "GET /ready": { parameters: Record<string, never>; body: never; response: never };
+  "GET /ready": { parameters: { alive?: string }; body: never; response: never };
   "GET /loki/api/v1/status/buildinfo": { parameters: Record<string, never>; body: never; response: api.BuildInfo };
   "GET /metrics": { parameters: Record<string, never>; body: never; response: never };
   "GET /services": { parameters: Record<string, never>; body: never; response: never };

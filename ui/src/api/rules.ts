@@ -27,18 +27,25 @@ export async function createAlert(caller: Caller, namespace: string, rule: NewAl
     );
   }
   await request("POST /loki/api/v1/rules/{namespace}", {
-...caller, parameters: { namespace },
+    ...caller,
+    parameters: { namespace },
     body: { name: rule.alert, rules: [rule] },
   });
 }
 
 export async function deleteGroup(caller: Caller, namespace: string, group: string) {
-  await request("DELETE /loki/api/v1/rules/{namespace}/{group}", { ...caller, parameters: { namespace, group } });
+  await request("DELETE /loki/api/v1/rules/{namespace}/{group}", {
+    ...caller,
+    parameters: { namespace, group },
+  });
 }
 
 async function hasGroup(caller: Caller, namespace: string, group: string): Promise<boolean> {
   try {
-    await request("GET /loki/api/v1/rules/{namespace}/{group}", { ...caller, parameters: { namespace, group } });
+    await request("GET /loki/api/v1/rules/{namespace}/{group}", {
+      ...caller,
+      parameters: { namespace, group },
+    });
     return true;
   } catch (error) {
     if (error instanceof ApiError && error.status === 404) return false;

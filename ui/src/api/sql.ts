@@ -13,7 +13,9 @@ export type Cell = Table["rows"][number][number];
 export type FileFormat = "csv" | "jsonl" | "parquet";
 
 export async function readTable(caller: Caller, query: string, range: Range): Promise<Table & Cost> {
-  const { data, cost } = await withCost(getJson(SQL_ROUTE, { ...caller, parameters: { query, ...rangeParameters(range) } }, keepDigits));
+  const { data, cost } = await withCost(
+    getJson(SQL_ROUTE, { ...caller, parameters: { query, ...rangeParameters(range) } }, keepDigits),
+  );
   return { ...cost, columns: data.columns, rows: data.rows };
 }
 

@@ -85,7 +85,7 @@ function NewKey({ onCreate, onClose }: { onCreate(): void; onClose(): void }) {
 
   const create = useAction(async () => {
     const selectors = selector.trim() ? [selector.trim()] : undefined;
-    const grants: Grant[] = [
+    const grants = [
       { tenants: tenants.split(/[\s,]+/).filter(Boolean), roles: chosen(TENANT_ROLES), selectors },
       { roles: chosen(CLUSTER_ROLES) },
     ];

@@ -63,7 +63,7 @@ function PatternsOf({ range }: { range: Range }) {
     <Page isLoading={result.isLoading}>
       <Section title="Patterns" tools={tools}>
         <Problem error={result.error} retry={result.reload} />
-        
+
         {result.isLoading && <p class="muted">Grouping the lines…</p>}
         {data?.trends.length === 0 && (
           <NoResult

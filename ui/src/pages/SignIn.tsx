@@ -14,10 +14,7 @@ import styles from "./Pages.module.css";
 const MAX_RETURN_ADDRESS = 1300;
 
 export function SignIn() {
-  const offered = useResource(
-    ({ signal }) => getJson("GET /larch/api/v1/login", { signal }),
-    [],
-  );
+  const offered = useResource(({ signal }) => getJson("GET /larch/api/v1/login", { signal }), []);
   const methods = offered.data?.methods ?? [];
   const [usesPassword, setUsesPassword] = useState(false);
   const [name, setName] = useState("");
@@ -33,7 +30,7 @@ export function SignIn() {
       throw new Error("The browser did not keep the sign-in. Allow cookies for this site.");
   });
   const back = `/ui/${location.search}`;
-  const provider = address("login", { next: back.length <= MAX_RETURN_ADDRESS ? back : "/ui/" });
+  const provider = address("GET /login", { next: back.length <= MAX_RETURN_ADDRESS ? back : "/ui/" });
 
   return (
     <form class={`down ${styles.signIn}`} onSubmit={submit.start}>

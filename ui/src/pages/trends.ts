@@ -32,7 +32,6 @@ export interface Trends {
   earlier: Range;
   /** Whether the earlier range has any lines. If not, nothing counts as new. */
   hasEarlier: boolean;
-  
 }
 
 /** New patterns come first, then those that rose most, then the frequent ones. */
@@ -56,9 +55,7 @@ export async function readTrends(caller: Caller, selector: string, range: Range)
   const known = new Map(yesterday.map(({ pattern, total }) => [pattern, total]));
   for (const trend of today) trend.before = known.get(trend.pattern);
   // Mining leaves out rare patterns, and can word the same lines differently. So the lines decide what is new.
-  const doubtful = today.filter(
-    ({ total, before = 0 }) => hasEarlier && total >= NOTABLE_RISE * before,
-  );
+  const doubtful = today.filter(({ total, before = 0 }) => hasEarlier && total >= NOTABLE_RISE * before);
   for (const trend of doubtful) Object.assign(trend, { before: undefined, isUnchecked: true });
   doubtful.sort((a, b) => TONES.indexOf(toneOf(a.level)) - TONES.indexOf(toneOf(b.level)));
   const unchecked = doubtful.slice(0, MAX_CHECKS);

@@ -36,7 +36,7 @@ const PATHS: Record<string, string> = {
 
 export function Explain({ search, onClose }: { search: Search; onClose(): void }) {
   const { query, range } = search;
-  const direction = view.value.order === "oldest" ? "forward" : "backward";
+  const direction: "forward" | "backward" = view.value.order === "oldest" ? "forward" : "backward";
   const shape = isMetric.value ? { step: durationText(metricStep(range)) } : { limit: FIRST_PAGE, direction };
   const pieces = useResource(
     (caller) => explain(caller, { query, ...rangeParameters(range), ...shape }),

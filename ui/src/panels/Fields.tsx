@@ -160,7 +160,7 @@ function Values({ name, search, waits }: { name: string; search: Search; waits: 
   // The other values stay in the list after one is chosen, so that one click switches between them.
   const query = useMemo(() => withAllValues(search.query, name), [search.query, name]);
   const counts = useResource(
-    (caller) => readFields(caller, query, presentRange(search), { field: name, limit }),
+    (caller) => readFields(caller, query, presentRange(search), { field: [name], limit }),
     [search, limit],
     { waits },
   );

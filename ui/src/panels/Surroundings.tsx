@@ -31,7 +31,7 @@ export function useSurroundings(search: Search, cursor: string, row?: Row) {
   const count = COUNTS[step] ?? 0;
   const context = useResource(
     async (caller) => {
-      const read = async (query: string, streams: string, count: number) => ({
+      const read = async (query: string, streams: "all" | "own", count: number) => ({
         cursor,
         query,
         ...(await readContext(caller, { query, cursor, streams, before: count, after: count })),

@@ -31,7 +31,7 @@ export function larchctlCommand({ query, range }: Search, command: "query" | "ex
   else if (isMetric.value) words.push("--step", durationText(metricStep(range)));
   else if (view.value.order === "oldest" && !isSql.value) words.push("--forward");
   words.push("--from", isoTime(range.start), "--to", isoTime(range.end));
-  words.push("--addr", shellQuote(address("").href.replace(/\/$/, "")));
+  words.push("--addr", shellQuote(new URL("..", location.href).href.replace(/\/$/, "")));
   if (tenant.value) words.push("--tenant", shellQuote(tenant.value));
   return words.join(" ");
 }

@@ -77,7 +77,7 @@ async function suggest(caller: Caller, place: Place, range: Range, context: Comp
     }
     case "field value": {
       const { fields } = await readFields(caller, place.logQuery, range, {
-        field: place.name,
+        field: [place.name],
         limit: MAX_VALUES,
       });
       return (fields[0]?.values ?? []).map(({ value, rows }, index) => ({

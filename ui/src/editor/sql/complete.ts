@@ -2,7 +2,8 @@
 
 import type { Completion, CompletionContext, CompletionResult } from "@codemirror/autocomplete";
 import type { Caller } from "../../api/http";
-import { type CountedField, rangeParameters, readFields, readLabels, readRows } from "../../api/logs";
+import { rangeParameters, readFields, readLabels, readRows } from "../../api/logs";
+import type { TopField } from "../../api/types";
 import { logfmtKeys } from "../../lines/fields";
 import { shorten } from "../../lines/summary";
 import { columnOf, quoteName, quoteText, selectionOf } from "../../sql/text";
@@ -94,7 +95,7 @@ interface Source {
 
 interface Names {
   labels: string[];
-  fields: CountedField[];
+  fields: TopField[];
   /** The range that the fields come from. */
   sample: Range;
 }
@@ -120,7 +121,7 @@ async function readNames(caller: Caller, { query, range }: Source): Promise<Name
 }
 
 /** SQL needs the keys as lines spell them. The server lists these only for JSON, so those of logfmt come from the newest lines. */
-async function readFieldPaths(caller: Caller, query: string, range: Range): Promise<CountedField[]> {
+async function readFieldPaths(caller: Caller, query: string, range: Range): Promise<TopField[]> {
   try {
     const [{ fields }, { rows }] = await Promise.all([
       readFields(caller, query, range, { limit: 1 }),
@@ -164,7 +165,10 @@ async function valueOptions(
     names.fields.find((field) => columnOf(field) === name)?.name ??
     (name === "level" ? "detected_level" : "");
   if (!field) return [];
-  const { fields } = await readFields(caller, source.query, names.sample, { field, limit: MAX_VALUES });
+  const { fields } = await readFields(caller, source.query, names.sample, {
+    field: [field],
+    limit: MAX_VALUES,
+  });
   return (fields[0]?.values ?? []).map(({ value, rows }, index) => ({
     ...option(value),
     detail: formatShort(rows),
