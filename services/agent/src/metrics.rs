@@ -4,7 +4,8 @@ use larch_telemetry::{Counter, DURATION_BUCKETS, Family, Gauge, Histogram, Regis
 
 /// Why bytes were never sent. Each has a series from the start, so that `increase()` sees the first loss.
 const LOSS_REASONS: [&str; 5] = ["vanished", "truncated", "pinned", "no_labels", "removed_job"];
-const MISSING_REASONS: [&str; 6] = ["vanished", "truncated", "unreadable", "deleted", "emptied", "ended"];
+const MISSING_REASONS: [&str; 7] =
+    ["vanished", "truncated", "unreadable", "unclear", "deleted", "emptied", "ended"];
 
 #[derive(Clone)]
 pub(crate) struct Metrics {

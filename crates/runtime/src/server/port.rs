@@ -30,6 +30,8 @@ const BACKLOG: u32 = 4_096;
 /// The HTTP or the gRPC port.
 pub struct Server {
     protocol: Protocol,
+    /// What the log calls it.
+    name: &'static str,
     settings: ServerSettings,
     env: Env,
     trust: MemberTrust,
@@ -67,6 +69,7 @@ impl Server {
         let budget = Budget::new(&metrics);
         Self {
             protocol,
+            name: protocol.name(),
             settings,
             env,
             trust,
@@ -79,6 +82,11 @@ impl Server {
             routes,
             address,
         }
+    }
+
+    /// Tells it from the main port of the process in the log.
+    pub fn named(self, name: &'static str) -> Self {
+        Self { name, ..self }
     }
 
     /// Lets the other processes of a cluster connect.
@@ -128,7 +136,7 @@ impl Server {
                 if self.trust.accepts_certificates { grpc::ALPN_WITH_MEMBERS } else { grpc::ALPN },
             ),
         };
-        let name = self.protocol.name();
+        let name = self.name;
         let tls = load_tls(self.protocol, settings, alpn)?;
         let socket = match &self.socket {
             Some(socket) => adopt(socket).map_err(|error| StartError::caused_by("use the socket", error))?,

@@ -145,8 +145,8 @@ impl FileTracks {
         let mut listings = Listings::new(&*disk);
         self.undecided.clear();
         for (job, targets) in &mut self.targets {
-            let backlog = targets
-                .has_news
+            // Skipping a file that is found long after the start would lose its lines since then.
+            let backlog = (targets.has_news && origin.since <= origin.start)
                 .then_some(Backlog { start: origin.start, is_first_scan: !targets.is_searched });
             let found = targets.find(&mut listings, moment.now);
             for lane in lanes.iter().filter(|lane| lane.job.name == *job) {

@@ -61,7 +61,8 @@ impl DeletedWrites {
         let Some(inotify) = self.inotify.as_ref().filter(|_| !self.watched.contains(directory)) else {
             return;
         };
-        let kinds = WatchFlags::MODIFY | WatchFlags::MOVED_FROM | WatchFlags::MOVED_TO | WatchFlags::DELETE;
+        let renames = WatchFlags::MOVED_FROM | WatchFlags::MOVED_TO | WatchFlags::MOVE_SELF;
+        let kinds = WatchFlags::MODIFY | WatchFlags::DELETE | renames;
         if let Ok(watch) = inotify::add_watch(inotify, directory, kinds) {
             self.directories.insert(watch, directory.to_owned());
             self.watched.insert(directory.to_owned());
@@ -79,10 +80,13 @@ impl DeletedWrites {
         for count in 0.. {
             let Ok(event) = reader.next() else { break };
             is_complete &= !event.events().contains(ReadFlags::QUEUE_OVERFLOW);
-            if event.events().contains(ReadFlags::IGNORED)
+            if event.events().intersects(ReadFlags::IGNORED | ReadFlags::MOVE_SELF)
                 && let Some(directory) = self.directories.remove(&event.wd())
             {
                 self.watched.remove(&directory);
+                self.suspects.retain(|path| path.parent() != Some(&directory));
+                // It fails if the watch is gone already.
+                inotify::remove_watch(inotify, event.wd()).unwrap_or_default();
             }
             let name = OsStr::from_bytes(event.file_name().unwrap_or_default().to_bytes());
             if event.events().contains(ReadFlags::MODIFY) {
@@ -132,5 +136,19 @@ mod tests {
         assert!(take().is_empty());
         file.write_all(b"c\n").unwrap();
         assert_eq!(take(), [rotated]);
+    }
+
+    #[test]
+    fn a_write_in_a_renamed_directory_does_not_count() {
+        let folder = tempfile::tempdir().unwrap();
+        let directory = folder.path().join("today");
+        std::fs::create_dir(&directory).unwrap();
+        let mut writes = DeletedWrites::default();
+        let mut take = || writes.take([directory.as_path()].into(), Timestamp::EPOCH);
+        take();
+        let mut file = std::fs::File::create(directory.join("app.log")).unwrap();
+        std::fs::rename(&directory, folder.path().join("yesterday")).unwrap();
+        file.write_all(b"a\n").unwrap();
+        assert!([take(), take()].concat().is_empty());
     }
 }

@@ -20,6 +20,8 @@ pub(super) struct TenantQueue {
     /// Size of a push. It is below the setting after the server refused a large one.
     pub(super) batch_bytes: usize,
     pub(super) retry: Retry,
+    /// Whether the server asked for a tenant in its last answer.
+    pub(super) lacks_tenant: bool,
 }
 
 struct StreamQueue {
@@ -56,7 +58,7 @@ pub(super) struct Part {
 
 impl TenantQueue {
     pub(super) fn new(batch_bytes: usize) -> Self {
-        Self { streams: BTreeMap::new(), turn: 0, batch_bytes, retry: Retry::default() }
+        Self { streams: BTreeMap::new(), turn: 0, batch_bytes, retry: Retry::default(), lacks_tenant: false }
     }
 
     pub(super) fn stream_count(&self) -> usize {

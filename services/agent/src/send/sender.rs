@@ -200,6 +200,7 @@ impl Sender {
             self.warn_of_dropped_line(&tenant, &batch);
         }
         self.warn_of_large_line(&tenant, &queue, &batch, verdict);
+        queue.lacks_tenant = verdict == PushVerdict::NoTenant;
         self.react(&tenant, &mut queue, batch, verdict, &answer);
 
         if queue.stream_count() > 0 {
@@ -262,7 +263,10 @@ impl Sender {
             PushVerdict::StreamLimited if batch.parts.len() > 1 && !settings.drop_rate_limited_batches => {
                 return queue.put_back(batch, Some(Retry::default()));
             }
-            PushVerdict::RateLimited | PushVerdict::StreamLimited | PushVerdict::Failed => {
+            PushVerdict::RateLimited
+            | PushVerdict::StreamLimited
+            | PushVerdict::NoTenant
+            | PushVerdict::Failed => {
                 let is_of_stream = verdict == PushVerdict::StreamLimited;
                 let earlier = if is_of_stream { queue.retry_of_stream(&batch) } else { Some(queue.retry) };
                 let retry = self.after_failure(earlier.unwrap_or_default());
@@ -362,7 +366,8 @@ impl Sender {
         for (tenant, queue) in &self.tenants {
             let (parked_streams, parked_bytes) = queue.parked();
             // A tenant that the lines name may be refused while others are not.
-            let is_parked = queue.retry.failures > 0 && *tenant != self.outbox.settings.tenant_id;
+            let is_named = *tenant != self.outbox.settings.tenant_id;
+            let is_parked = queue.retry.failures > 0 && (is_named || queue.lacks_tenant);
             streams += parked_streams;
             bytes += if is_parked { queue.bytes() } else { parked_bytes };
         }

@@ -20,6 +20,8 @@ pub(super) enum PushVerdict {
     RateLimited,
     /// A limit of at least one stream in the push.
     StreamLimited,
+    /// The key has several tenants, and the push names none. Lines that name one still pass.
+    NoTenant,
     /// The push may succeed later. An expired key or a wrong route must not discard logs.
     Failed,
 }
@@ -28,7 +30,8 @@ impl PushVerdict {
     pub(super) fn of(answer: &Result<Response<Bytes>, String>) -> Self {
         let Ok(response) = answer else { return Self::Failed };
         match response.status().as_u16() {
-            400 if wants_tls(response) || wants_tenant(response) => Self::Failed,
+            400 if wants_tls(response) => Self::Failed,
+            400 if wants_tenant(response) => Self::NoTenant,
             260 => Self::Blocked,
             200..300 => Self::Accepted,
             403 => rows_outside_grant(response).map_or(Self::Failed, Self::NotGranted),

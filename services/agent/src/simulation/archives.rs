@@ -315,7 +315,7 @@ fn other_files_are_read_while_a_large_archive_is_decoded() {
         let mut passes = 0;
         let mut position = 0;
         for (inode, offset) in scene.disk.reads.lock().iter().copied() {
-            has_had_turn |= inode == other.identity.inode && offset > 0;
+            has_had_turn |= inode == other.identity.inode && (1..other.size / 2).contains(&offset);
             if inode == archive.identity.inode {
                 if position < archive.size * 3 / 4 && offset >= archive.size * 3 / 4 {
                     assert!(has_had_turn);

@@ -222,3 +222,13 @@ fn tail_from_end_waits_for_a_late_discovery() {
         scene.write("/pods/a/0.log", 5);
     });
 }
+
+#[test]
+fn tail_from_end_skips_nothing_of_a_target_that_appears_much_later() {
+    check_seeds(0, &format!("{PODS}    tail_from_end: true"), async |scene| {
+        scene.write("/pods/a/0.log", 0);
+        scene.wait(120_000).await;
+        scene.write("/pods/a/0.log", 5);
+        scene.publish(pods(&[("a", "shop")])).await;
+    });
+}

@@ -192,6 +192,25 @@ fn a_refused_tenant_holds_up_no_other() {
 }
 
 #[test]
+fn lines_without_a_tenant_hold_up_no_other() {
+    let stages = r#"[{match: {selector: '{filename="/log/app.log"}', stages: [{tenant: {value: shop}}]}}]"#;
+    check_seeds(0, &format!("{FILES}    pipeline_stages: {stages}"), async |scene| {
+        scene.server.set_rule(|rows| {
+            rows.retain(|row| row.tenant == "shop");
+            Some(if rows.is_empty() { (400, "no org id") } else { (204, "") })
+        });
+        for number in 0..110 {
+            flood(scene, &format!("/log/{number}.log"), 6);
+        }
+        scene.wait(5000).await;
+        scene.write(LOG, 5);
+        scene.wait(60_000).await;
+        assert_eq!(scene.server.lines().len(), 5);
+        scene.server.accept_all();
+    });
+}
+
+#[test]
 fn batches_shrink_until_they_pass() {
     for status in [413, 429] {
         check(FILES, async |scene| {

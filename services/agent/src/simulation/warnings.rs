@@ -1,5 +1,7 @@
 //! A possible loss is reported, and a file that has arrived whole is not.
 
+use rustix::io::Errno;
+
 use super::archives::MISSING;
 use super::containers::{PODS, pods};
 use super::rotations::go_down;
@@ -149,4 +151,50 @@ fn a_numbered_file_with_a_track_of_its_own_is_found_in_its_archive() {
             assert_reported(scene, &[]).await;
         });
     }
+}
+
+#[test]
+fn a_rotated_file_that_may_not_be_opened_is_reported_while_the_log_grows() {
+    check_seeds(0, FILES, async |scene| {
+        scene.write(LOG, 5);
+        scene.settle().await;
+        go_down(scene).await;
+        scene.disk.rotate(LOG);
+        scene.wait(1000).await;
+        scene.disk.append(LOG, "lost\n");
+        scene.disk.rotate(LOG);
+        scene.disk.state.lock().errors.insert("/log/app.log.1".into(), Errno::ACCESS);
+        scene.wait(1000).await;
+        scene.write(LOG, 5);
+        scene.start().await;
+        for _ in 0..10 {
+            scene.write(LOG, 1);
+            scene.wait(1000).await;
+        }
+        assert_reported(scene, &["unreadable"]).await;
+    });
+}
+
+/// logrotate's `renamecopy` with `extension .log`.
+#[test]
+fn a_numbered_file_that_is_younger_than_the_log_is_reported() {
+    check_seeds(0, &FILES.replace("*.log", "app.log"), async |scene| {
+        scene.write(LOG, 5);
+        scene.settle().await;
+        go_down(scene).await;
+        for rotated in ["/log/app.2.log", "/log/app.1.log"] {
+            let content = scene.disk.content(LOG);
+            scene.disk.remove(LOG);
+            scene.disk.append(LOG, "");
+            scene.wait(1000).await;
+            scene.disk.append(rotated, content);
+            if rotated == "/log/app.2.log" {
+                scene.disk.append(LOG, "lost\n");
+            }
+            scene.wait(1000).await;
+        }
+        scene.write(LOG, 5);
+        scene.start().await;
+        assert_reported(scene, &["unclear"]).await;
+    });
 }

@@ -154,7 +154,7 @@ pub(super) async fn serve(
     };
     let routes = Routes { data: router.layer(map_response(count)), ..Routes::default() };
     // The metrics of this port would mix with those of the agent's own pages.
-    let server = Server::http(settings, job.env.clone(), Registry::default(), routes);
+    let server = Server::http(settings, job.env.clone(), Registry::default(), routes).named("a receiver");
     server.start(&job.scope).await.map_err(|error| with_causes(&error))?;
     let address = server.address().map(|address| address.to_string()).unwrap_or_default();
     tracing::info!(job = &*job.name, address, "receiving {kind:?}");

@@ -33,8 +33,8 @@ fn start(folder: &Path, job: &str, server: &str) -> (ServerProcess, SocketAddr) 
     write(folder, "agent.yaml", &format!("scrape_configs: [{job}]"));
     let mut command = agent(folder);
     command.args(["-config.file=agent.yaml", "--url", server]);
-    let mut process = ServerProcess::start(command);
-    let line = process.wait_for_line("receiving ");
+    let process = ServerProcess::start(command);
+    let line = process.log.iter().find(|line| line.contains("receiving ")).unwrap().clone();
     let address = line.split(' ').find_map(|field| field.strip_prefix("address=")).unwrap();
     (process, address.parse().unwrap())
 }
@@ -143,7 +143,7 @@ async fn a_full_batch_of_the_collector_passes() {
     let request = request_of(resource, InstrumentationScope::default(), vec![record; RECORDS]);
     assert_eq!(call(address, request).await, Ok(0));
     let rows = recorder.rows(RECORDS, folder.path()).await;
-    let is_whole = |row: &&str| row.matches("own_").count() == 20 && row.matches("shared_").count() == 32;
+    let is_whole = |row: &&str| row.matches(" own_").count() == 20 && row.matches("shared_").count() == 32;
     assert_eq!(rows.lines().filter(is_whole).count(), RECORDS);
 }
 

@@ -75,11 +75,7 @@ impl Tail {
         {
             return true;
         }
-        // A renamed file had the path before the present one.
-        let is_too_young = rotation == Some(Rotation::Replaced)
-            && !other.content.is_compressed()
-            && at_path.is_some_and(|live| stat.created > live.created);
-        rotation.is_some() && stat.born() >= self.modified && !is_too_young
+        rotation.is_some() && stat.born() >= self.modified && !is_too_young(other, rotation, at_path)
     }
 
     /// Whether one of its files may have had this path. With `is_sure`, a doubtful name must be a learned one.
@@ -116,6 +112,13 @@ impl Tail {
         }
         is_added
     }
+}
+
+/// A renamed file had the path before the present one. A younger one is a log of its own, or a late copy.
+pub(super) fn is_too_young(other: &Candidate, rotation: Option<Rotation>, at_path: Option<Stat>) -> bool {
+    rotation == Some(Rotation::Replaced)
+        && !other.content.is_compressed()
+        && at_path.is_some_and(|live| other.stat.created > live.created)
 }
 
 /// Whether a file is empty, or has just been written with the start of another. That one may be truncated next.

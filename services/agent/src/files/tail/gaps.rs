@@ -18,6 +18,8 @@ const EXPIRED: &str =
     "it was empty, so nothing shows whether the oldest rotated file is its copy: keep more rotated files";
 const EMPTIED: &str =
     "it was changed but is still empty, so it was touched, or got lines and was truncated without a copy";
+const TOO_YOUNG: &str = "it has the name of a rotated file but is younger than the log, so it is not read: if it is a \
+                         copy, rotate without renamecopy, or let the pattern match it";
 const ENDED: &str =
     "it was deleted while it was not open; all of its known lines are read, and it had probably ended";
 
@@ -42,6 +44,11 @@ pub(super) fn of_gone_file(
         return Some(missing(file, MissingFile::ENDED, ENDED));
     }
     Some(missing(file, if view.has_at_path(file) { "truncated" } else { "vanished" }, problem))
+}
+
+/// For an unknown file with a doubtful name that was created after the log.
+pub(super) fn of_young_file(file: Candidate) -> MissingFile {
+    MissingFile { reason: "unclear", path: file.path, problem: TOO_YOUNG.to_owned() }
 }
 
 /// For an empty file that still has the path.

@@ -280,7 +280,7 @@ impl Tail {
             self.seen = around.time.nanos();
         }
         // An incomplete archive must still count as new when it is complete.
-        if !self.needs_search && !self.siblings.awaits_archive() {
+        if !self.needs_search && !self.siblings.is_unsettled() {
             self.modified = self.modified.max(modified.unwrap_or(i64::MIN).min(around.time.nanos()));
         }
         self.has_new_place |= has_changed;

@@ -64,8 +64,9 @@ impl Unreadable {
 }
 
 impl Siblings {
-    pub(super) fn awaits_archive(&self) -> bool {
-        self.unreadable.values().any(|file| !file.is_reported && file.may_be_incomplete())
+    /// Whether one may yet become readable, or be reported.
+    pub(super) fn is_unsettled(&self) -> bool {
+        self.unreadable.values().any(|file| !file.is_reported)
     }
 
     pub(super) fn new(now: Monotonic) -> Self {
@@ -120,7 +121,7 @@ impl Tail {
         let is_due = around.now.since(self.siblings.checked) >= CHECK_INTERVAL;
         if is_due {
             self.siblings.checked = around.now;
-            self.needs_search |= self.siblings.unreadable.values().any(|file| !file.is_reported);
+            self.needs_search |= self.siblings.is_unsettled();
         } else if !self.needs_search {
             return;
         }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::io;
 use std::os::unix::ffi::OsStrExt;
 
-use super::doubt::Rotation;
+use super::doubt::{Rotation, is_too_young};
 use super::{Surroundings, Tail, gaps};
 use crate::files::candidate::Candidate;
 use crate::files::disk::Stat;
@@ -175,7 +175,7 @@ impl Tail {
         self.forget_finished(|mark| inodes.contains(&mark.inode));
         self.note_siblings(siblings, view.unreadable, around.now);
         // An incomplete archive may belong to this rotation.
-        self.rotation.take_if(|_| !self.siblings.awaits_archive());
+        self.rotation.take_if(|_| !self.siblings.is_unsettled());
         Ok(())
     }
 
@@ -192,9 +192,16 @@ impl Tail {
             view.others.remove(newest);
         }
         for mut other in std::mem::take(&mut view.others) {
-            let is_new = search.is_new(&other.path, other.stat)
-                && (!other.is_doubtful || self.explains(&other, rotation, view.sight.at_path));
+            let has_appeared = search.is_new(&other.path, other.stat);
+            let is_new =
+                has_appeared && (!other.is_doubtful || self.explains(&other, rotation, view.sight.at_path));
             if !is_new && other.known.is_none() {
+                // A file that a pattern matches is read as a log of its own.
+                let is_matched = search.matched.iter().any(|(path, _)| *path == other.path);
+                let is_left_out = has_appeared && other.stat.size > 0 && !is_matched;
+                if is_left_out && is_too_young(&other, rotation, view.sight.at_path) {
+                    self.missing.push(gaps::of_young_file(other));
+                }
                 continue;
             }
             let size = match other.content.size(other.stat) {

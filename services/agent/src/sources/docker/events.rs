@@ -35,8 +35,6 @@ const POLL_PAUSE: Duration = Duration::from_millis(20);
 const POLL_TIME: Duration = Duration::from_secs(2);
 /// Longer than a start. Podman only answers with the first line, which may never come.
 const OPEN_TIME: Duration = Duration::from_secs(10);
-/// A response that stays open for this long has followed a run. Docker needs several times as long to end one.
-const RUN_TIME: Duration = Duration::from_millis(10);
 /// Each has a task and a connection. Further containers wait for a list.
 const MAX_NEWCOMERS: usize = 256;
 /// An event has the labels of its container.
@@ -201,15 +199,10 @@ impl Events {
                 has_started = has_started_by(deadline, started).await.filter(|has_started| *has_started)?;
             }
             let mut body = timeout(OPEN_TIME, self.api.open(&logs_path(id, true, 0))).await.ok()?.ok()?;
-            let answered = Instant::now();
             match timeout(END_TIME, body.frame()).await {
                 Ok(Some(Ok(frame))) => return Some((frame.into_data().unwrap_or_default(), body)),
                 Err(_) => return Some((Bytes::new(), body)),
                 Ok(_) if has_started => return None,
-                // It was asked for before the start, and was open during the whole run.
-                Ok(None) if *started.borrow() && answered.elapsed() >= RUN_TIME => {
-                    return Some((Bytes::new(), body));
-                }
                 Ok(_) => {}
             }
         }
