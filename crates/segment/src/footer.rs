@@ -176,6 +176,7 @@ pub(crate) struct Trailer {
     pub(crate) footer_len: usize,
     pub(crate) tail: u64,
     checksum: u64,
+    version: u16,
 }
 
 impl Trailer {
@@ -193,25 +194,24 @@ impl Trailer {
         if cursor.rest() != MAGIC {
             return Err(corrupt("magic bytes do not match"));
         }
-        if version != VERSION {
-            return Err(OpenError::Version { found: version, supported: VERSION });
-        }
         let footer_offset = object_len.checked_sub(TRAILER_LEN as u64 + u64::from(footer_len));
         match footer_offset {
             Some(footer_offset) if stated_len == object_len && tail <= footer_offset && zero == [0; 2] => {
-                Ok(Self { footer_offset, footer_len: footer_len as usize, tail, checksum })
+                Ok(Self { footer_offset, footer_len: footer_len as usize, tail, checksum, version })
             }
             _ => Err(corrupt("lengths do not match the object")),
         }
     }
 
-    /// Verifies the checksum of `bytes`, which hold footer and trailer.
-    pub(crate) fn check(&self, bytes: &[u8]) -> Result<(), Corrupt> {
+    /// Verifies the checksum of `bytes`, which hold footer and trailer, and then the version: a damaged one is no other format.
+    pub(crate) fn check(&self, bytes: &[u8]) -> Result<(), OpenError> {
         let checked = bytes.len().saturating_sub(MAGIC.len() + size_of::<u64>());
-        if xxh3_64(&bytes[..checked]) == self.checksum {
-            Ok(())
-        } else {
-            Err(Corrupt::new(Section::Footer, "the checksum does not match"))
+        if xxh3_64(&bytes[..checked]) != self.checksum {
+            return Err(Corrupt::new(Section::Footer, "the checksum does not match").into());
         }
+        if self.version != VERSION {
+            return Err(OpenError::Version { found: self.version, supported: VERSION });
+        }
+        Ok(())
     }
 }

@@ -32,6 +32,9 @@ pub enum ObjectError {
     Name(InvalidKey),
     #[error("{key} is invalid: {problem}")]
     Document { key: String, problem: String },
+    /// Another build of Larch has written it, so nobody must replace or delete it.
+    #[error("read {key}: {problem}")]
+    OtherFormat { key: String, problem: String },
 }
 
 impl ObjectError {
@@ -42,6 +45,7 @@ impl ObjectError {
             Self::TooMany { .. } => ErrorKind::Unavailable,
             Self::Name(_) => ErrorKind::Internal,
             Self::Document { .. } => ErrorKind::Corrupt,
+            Self::OtherFormat { .. } => ErrorKind::Unprocessable,
         }
     }
 }

@@ -62,8 +62,9 @@ async fn verify(
     let invalid = |problem: String| ObjectError::Document { key: name.clone(), problem };
     match decoded.map_err(|error| invalid(error.to_string()))? {
         Ok(intact) => Ok(Ok(intact)),
-        // Another build of Larch has written it, so nobody must replace or delete it.
-        Err(other @ Damage::Version(_)) => Err(invalid(other.to_string())),
+        Err(other @ Damage::Version(_)) => {
+            Err(ObjectError::OtherFormat { key: name, problem: other.to_string() })
+        }
         Err(damage) => {
             let text = format!("{damage}; restore it from a backup, or delete it and lose its usage");
             Ok(Err(Finding { object: name, problem: Problem::Corrupt(text) }))

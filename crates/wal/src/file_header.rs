@@ -19,7 +19,7 @@ use crate::dir::FileName;
 use crate::frame::u64_at;
 
 pub(crate) const FILE_HEADER_BYTES: usize = 48;
-pub(crate) const VERSION: u16 = 1;
+pub(crate) const VERSION: u16 = 2;
 
 /// Record numbers per file. After a crash, this bounds the numbers that a file may have used. Files of 64 MiB reach it
 /// only with records below 24 bytes.
@@ -114,7 +114,7 @@ mod tests {
     fn the_bytes_of_a_header() {
         let bytes =
             FileHeader { first: 7, previous: Some(PreviousFile { first: 1, end: Some(300) }) }.encode();
-        assert_eq!(&bytes[..16], b"LARCHWAL\x01\0\0\0\0\0\0\0");
+        assert_eq!(&bytes[..16], b"LARCHWAL\x02\0\0\0\0\0\0\0");
         assert_eq!(&bytes[16..40], [7, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 44, 1, 0, 0, 0, 0, 0, 0]);
         assert_eq!(bytes[40..], xxh3_64(&bytes[..40]).to_le_bytes());
     }
@@ -122,11 +122,11 @@ mod tests {
     #[test]
     fn a_newer_version_is_not_damage() {
         let mut bytes = FileHeader { first: 7, previous: None }.encode();
-        bytes[8] = 2;
+        bytes[8] = 3;
         assert_eq!(FileHeader::parse(&bytes), HeaderParse::Damaged);
         let checksum = xxh3_64(&bytes[..40]);
         bytes[40..].copy_from_slice(&checksum.to_le_bytes());
-        assert_eq!(FileHeader::parse(&bytes), HeaderParse::UnknownVersion(2));
+        assert_eq!(FileHeader::parse(&bytes), HeaderParse::UnknownVersion(3));
         assert_eq!(FileHeader::parse(&bytes[..47]), HeaderParse::Damaged);
     }
 

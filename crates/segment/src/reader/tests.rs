@@ -26,7 +26,6 @@ fn corrupt_section(result: Result<Segment, OpenError>) -> Option<Section> {
     match result {
         Ok(_) => None,
         Err(OpenError::Corrupt(corrupt)) => Some(corrupt.section),
-        Err(OpenError::Version { .. }) => Some(Section::Trailer),
         Err(other) => panic!("{other}"),
     }
 }
@@ -122,6 +121,10 @@ fn other_versions_are_refused() {
         let mut bytes = build(&rows(), Effort::Fresh).to_vec();
         let at = bytes.len() - crate::format::TRAILER_LEN + 4;
         bytes[at] = version;
+        assert!(!verify(&bytes.clone().into()).unwrap_err().is_other_format());
+        let footer_len = u32::from_le_bytes(*bytes[at - 4..].first_chunk().unwrap()) as usize;
+        let checksum = xxhash_rust::xxh3::xxh3_64(&bytes[at - 4 - footer_len..at + 20]);
+        bytes[at + 20..at + 28].copy_from_slice(&checksum.to_le_bytes());
         let error = verify(&bytes.into()).unwrap_err();
         let message = format!(
             "the segment has format version {version}, but this program reads only version 2: use the build of Larch \

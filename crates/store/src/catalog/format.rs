@@ -79,9 +79,6 @@ impl Fact {
             return Err(DecodeError::Magic);
         }
         let version = u16::from_le_bytes(header.array()?);
-        if version != VERSION {
-            return Err(DecodeError::Version(version));
-        }
         let kind = header.u8()?;
         let _zero = header.u8()?;
         let length = header.u32()? as usize;
@@ -89,6 +86,10 @@ impl Fact {
         let checksum = header.u64()?;
         if xxh3_64(&bytes[..HEADER_BYTES + length]) != checksum {
             return Err(DecodeError::Checksum);
+        }
+        // Only now, because a damaged version is no other format.
+        if version != VERSION {
+            return Err(DecodeError::Version(version));
         }
         let kind = kind_of(kind)?;
         let id = FactId::from_u128(body.u128()?);

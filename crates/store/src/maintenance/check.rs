@@ -131,7 +131,7 @@ pub async fn check_segment(
         match store.get_range(&place.key, place.offset..place.offset.saturating_add(place.bytes)).await {
             Ok(bytes) => match check_bytes(&bytes, entry, depth) {
                 Ok(()) => return Ok(None),
-                Err(corruption) => corruption.into(),
+                Err(corruption) => corruption.into_problem(&place.key)?,
             },
             Err(error) => problem_of(error)?,
         };

@@ -8,6 +8,7 @@ use crate::catalog::{CatalogSets, DecodeError, Fact, MAX_FACT_BYTES, embedding_a
 use crate::deletes::{DeleteDocument, InvalidDeleteDocument};
 use crate::error::{Failure, StoreError};
 use crate::key::{FactKind, FactName, Key};
+use crate::listing::ObjectError;
 use crate::store::Store;
 
 /// A problem with one object.
@@ -61,9 +62,18 @@ pub enum Corruption {
     TooLarge,
 }
 
-impl From<Corruption> for Problem {
-    fn from(corruption: Corruption) -> Self {
-        Self::Corrupt(corruption.to_string())
+impl Corruption {
+    /// The damage of the object. One that another build has written may be intact, so that is an error.
+    pub(super) fn into_problem(self, key: &Key) -> Result<Problem, ObjectError> {
+        let is_other_format = match &self {
+            Self::Segment(error) => error.is_other_format(),
+            Self::Fact(DecodeError::Version(_)) | Self::Delete(InvalidDeleteDocument::Version(_)) => true,
+            _ => false,
+        };
+        if is_other_format {
+            return Err(ObjectError::OtherFormat { key: key.to_string(), problem: self.to_string() });
+        }
+        Ok(Problem::Corrupt(self.to_string()))
     }
 }
 
@@ -131,13 +141,16 @@ impl Content {
     }
 
     /// Reads an object and verifies its checksums. The outer error means that nothing is known about the object.
-    pub(super) async fn read(&self, store: &Store, key: &Key) -> Result<Result<Bytes, Problem>, StoreError> {
+    pub(super) async fn read(&self, store: &Store, key: &Key) -> Result<Result<Bytes, Problem>, ObjectError> {
         let read = match self {
             Self::Segment(entry) => store.get_range(key, 0..entry.object_bytes).await,
             _ => store.get(key, self.max_bytes()).await,
         };
         Ok(match read {
-            Ok(bytes) => self.check(&bytes, Depth::Checksums).map(|()| bytes).map_err(Problem::from),
+            Ok(bytes) => match self.check(&bytes, Depth::Checksums) {
+                Ok(()) => Ok(bytes),
+                Err(corruption) => Err(corruption.into_problem(key)?),
+            },
             Err(error) => Err(problem_of(error)?),
         })
     }
@@ -147,8 +160,8 @@ impl Content {
 pub(super) fn problem_of(error: StoreError) -> Result<Problem, StoreError> {
     match error.failure() {
         Failure::Missing => Ok(Problem::Missing),
-        Failure::Short => Ok(Corruption::Truncated.into()),
-        Failure::TooLarge => Ok(Corruption::TooLarge.into()),
+        Failure::Short => Ok(Problem::Corrupt(Corruption::Truncated.to_string())),
+        Failure::TooLarge => Ok(Problem::Corrupt(Corruption::TooLarge.to_string())),
         _ => Err(error),
     }
 }

@@ -11,7 +11,6 @@ use larch_types::DeleteRequestId;
 use super::content::{Content, Finding, Problem};
 use super::copy_plan::{CopyDirection, CopyPart, CopyPlan, CopyRoute, Object, plan_copy};
 use crate::deletes::DeleteDocument;
-use crate::error::StoreError;
 use crate::key::Folder;
 use crate::listing::{ObjectError, list};
 use crate::store::ListedObject;
@@ -135,7 +134,7 @@ async fn copy_object(
     presence: Presence,
     object: &Object,
     sizes: &HashMap<String, u64>,
-) -> Result<Outcome, StoreError> {
+) -> Result<Outcome, ObjectError> {
     let (from, ..) = route.from;
     let (to, ..) = route.to;
     let is_present = match (sizes.get(object.to.name()), presence, route.part) {
@@ -159,9 +158,11 @@ async fn copy_object(
             });
         }
         Ok(Err(problem)) => problem,
-        Err(error) if error.failure().is_transient() => return Err(error),
         // A bad sector, or an archived object.
-        Err(error) => Problem::Corrupt(error.to_string()),
+        Err(ObjectError::Store(error)) if !error.failure().is_transient() => {
+            Problem::Corrupt(error.to_string())
+        }
+        Err(error) => return Err(error),
     };
     Ok(Outcome::Damaged(Finding { object: object.from.to_string(), problem }))
 }

@@ -9,11 +9,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use larch_proto::{Partition, SegmentEntry};
 use larch_runtime::Env;
-use larch_segment::Provenance;
+use larch_segment::{Provenance, Segment};
 use larch_types::{FactId, SegmentId, TenantId};
 
 use super::check::{Facts, check_segment, read_facts};
-use super::content::{Depth, Finding, Problem};
+use super::content::{Corruption, Depth, Finding, Problem};
 use super::repair_fact::{read_repairable, repair_fact};
 use crate::catalog::{Catalog, CatalogSets, Input, LATEST_FACT, NewSegment, embedding_add};
 use crate::key::{FactKind, FactName, Key};
@@ -193,25 +193,15 @@ impl Rebuild<'_> {
                 Err(error) if error.is_missing() => continue,
                 Err(error) => return Err(error.into()),
             };
-            let read = larch_segment::verify(&bytes).map_err(|error| error.to_string()).and_then(|segment| {
-                if segment.provenance().id != *id {
-                    return Err(format!("it is segment {}", segment.provenance().id));
+            let read = match larch_segment::verify(&bytes) {
+                Ok(segment) => {
+                    describe_unnamed(&segment, *id, partition, bytes.len() as u64).map_err(Problem::Corrupt)
                 }
-                let entry = entry_of(&segment, bytes.len() as u64).map_err(|error| error.to_string())?;
-                if entry.partition != partition && partition != Partition::Wide {
-                    return Err("it contains rows of other days".to_owned());
-                }
-                Ok(UnnamedSegment {
-                    entry: SegmentEntry { partition, ..entry },
-                    provenance: segment.provenance().clone(),
-                })
-            });
+                Err(error) => Err(Corruption::from(error).into_problem(&key)?),
+            };
             match read {
                 Ok(one) => drop(unnamed.insert(*id, one)),
-                Err(text) => {
-                    corrupt
-                        .push(Finding { object: key.as_str().to_owned(), problem: Problem::Corrupt(text) });
-                }
+                Err(problem) => corrupt.push(Finding { object: key.to_string(), problem }),
             }
         }
         Ok(unnamed)
@@ -308,4 +298,24 @@ fn plan_facts(
         done.extend(group);
     }
     plan
+}
+
+/// Fails with the reason if an intact segment does not belong at its place.
+fn describe_unnamed(
+    segment: &Segment,
+    id: SegmentId,
+    partition: Partition,
+    bytes: u64,
+) -> Result<UnnamedSegment, String> {
+    if segment.provenance().id != id {
+        return Err(format!("it is segment {}", segment.provenance().id));
+    }
+    let entry = entry_of(segment, bytes).map_err(|error| error.to_string())?;
+    if entry.partition != partition && partition != Partition::Wide {
+        return Err("it contains rows of other days".to_owned());
+    }
+    Ok(UnnamedSegment {
+        entry: SegmentEntry { partition, ..entry },
+        provenance: segment.provenance().clone(),
+    })
 }

@@ -198,6 +198,7 @@ impl FileError {
     const fn kind(&self) -> ErrorKind {
         match self {
             Self::Read { .. } => ErrorKind::Internal,
+            Self::Open { source, .. } if source.is_other_format() => ErrorKind::Unprocessable,
             Self::Open { .. } => ErrorKind::Corrupt,
         }
     }

@@ -99,6 +99,10 @@ fn refuses_what_is_not_what_its_name_says() {
     for version in [1, 3] {
         let mut other = bytes.clone();
         other[8] = version;
+        assert_eq!(Fact::decode(swap().name(), &other), Err(DecodeError::Checksum));
+        let end = other.len() - size_of::<u64>();
+        let checksum = xxhash_rust::xxh3::xxh3_64(&other[..end]);
+        other[end..].copy_from_slice(&checksum.to_le_bytes());
         assert_eq!(Fact::decode(swap().name(), &other), Err(DecodeError::Version(version.into())));
     }
     assert_eq!(Fact::decode(swap().name(), b"something else, of some length"), Err(DecodeError::Magic));

@@ -182,14 +182,14 @@ fn the_node_id_is_whole_or_not_there() {
 #[test]
 fn the_future_is_refused_by_name() {
     let name = "00000000000000000007.wal";
-    let mut header = *b"LARCHWAL\x02\0\0\0\0\0\0\0aaaaaaaabbbbbbbbcccccccc--------";
+    let mut header = *b"LARCHWAL\x03\0\0\0\0\0\0\0aaaaaaaabbbbbbbbcccccccc--------";
     let checksum = xxhash_rust::xxh3::xxh3_64(&header[..40]);
     header[40..].copy_from_slice(&checksum.to_le_bytes());
     let dir = directory(&[(name.to_owned(), header.to_vec())]);
     let refused = recover(Arc::new(dir), small_files(), &Env::system()).unwrap_err();
     assert_eq!(
         refused.to_string(),
-        "00000000000000000007.wal has version 2 of the log format, but this program reads only version 1: use the \
+        "00000000000000000007.wal has version 3 of the log format, but this program reads only version 2: use the \
          build of Larch that wrote it"
     );
 }
