@@ -104,7 +104,7 @@ fn larchctl_sends_the_password_in_an_address_and_prints_none() {
     assert!(server.requests().iter().any(|request| request.head.contains(ANN)), "{text}");
 
     let text = printed(labels.env("HTTPS_PROXY", format!("http://ann:other-secret@{}", proxy.address)));
-    assert!(text.contains("refuses a tunnel to logs.test") && !text.contains("secret"), "{text}");
+    assert!(text.contains("refuses to reach logs.test") && !text.contains("secret"), "{text}");
 }
 
 #[test]
@@ -169,7 +169,7 @@ impl Proxy {
     fn start_larch(&self, settings: &str) -> ServerProcess {
         let settings = format!("auth_enabled: false\n{settings}");
         let mut command = with_config(binary("larch"), self.folder.path(), &settings);
-        command.envs(self.variables());
+        command.envs(self.variables()).arg("-server.allowed-hosts=push.test,query.test");
         command.args(["-common.path-prefix=data", "-ingester.wal.disk-full-threshold=0"]);
         let larch = ServerProcess::start(command);
         larch.get_until("/ready", |answer| answer.status == 200);

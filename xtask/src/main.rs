@@ -154,7 +154,7 @@ fn run(command: Command) -> Result<bool, Failure> {
         Command::DeployCheck { write } => deploy::run(root, write),
         Command::Soak { only } => soak::run(root, only),
         Command::Fuzz(options) => fuzz::run(root, &options),
-        Command::Peers => run_peers(root),
+        Command::Peers => Ok(run_peers(root)),
         Command::Agent { larch, larch_agent } => agent::run(root, larch.zip(larch_agent)),
         Command::Clients { larch, names } => clients::run(root, larch, &names),
         Command::Duckdb { larch, larch_sql } => duckdb::run(root, larch.zip(larch_sql)),
@@ -163,17 +163,23 @@ fn run(command: Command) -> Result<bool, Failure> {
     }
 }
 
-fn run_peers(root: &Path) -> Result<bool, Failure> {
-    Ok(peers::run(root)?
-        && stores::run(root)?
-        && mcp::run(root)?
-        && schemathesis::run(root)?
-        && oidc::run(root)?
-        && oidc::run_keycloak(root, None)?
-        && clients::run(root, None, &[])?
-        && agent::run(root, None)?
-        && duckdb::run(root, None)?
-        && panels::run(root, None)?)
+/// A failed check does not stop the others.
+fn run_peers(root: &Path) -> bool {
+    let report =
+        |result: Result<bool, Failure>| result.inspect_err(|failure| eprintln!("{failure}")).unwrap_or(false);
+    let results = [
+        report(peers::run(root)),
+        report(stores::run(root)),
+        report(mcp::run(root)),
+        report(schemathesis::run(root)),
+        report(oidc::run(root)),
+        report(oidc::run_keycloak(root, None)),
+        report(clients::run(root, None, &[])),
+        report(agent::run(root, None)),
+        report(duckdb::run(root, None)),
+        report(panels::run(root, None)),
+    ];
+    !results.contains(&false)
 }
 
 /// The checks start their binaries in other folders.

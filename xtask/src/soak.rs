@@ -28,13 +28,21 @@ pub(crate) fn run(root: &Path, only: Option<Part>) -> Result<bool, Failure> {
 }
 
 fn all(root: &Path) -> Result<bool, Failure> {
-    Ok(packages(root)? && binaries(root)? && links(root)? && zone(root)? && network(root, false)?)
+    let results = [packages(root)?, binaries(root)?, links(root)?, zone(root)?, network(root, false)?];
+    Ok(!results.contains(&false))
 }
 
 /// All tests but the end-to-end ones.
 fn packages(root: &Path) -> Result<bool, Failure> {
     let mut test = Command::new("cargo");
-    test.current_dir(root).args(["test", "--release", "--workspace", "--exclude", "larch-tests"]);
+    test.current_dir(root).args([
+        "test",
+        "--release",
+        "--no-fail-fast",
+        "--workspace",
+        "--exclude",
+        "larch-tests",
+    ]);
     test.env("LARCH_SOAK", "1").env("PROPTEST_CASES", PROPERTY_CASES);
     // Most cases run only here, so they need the checks of a debug build.
     test.env("CARGO_PROFILE_RELEASE_OVERFLOW_CHECKS", "true");

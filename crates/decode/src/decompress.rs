@@ -92,11 +92,22 @@ pub fn gzip(body: &[u8], bound: SizeBound, held: &dyn HeldMemory) -> Result<Byte
 /// Decompresses one or more zstd frames.
 pub fn zstd(body: &[u8], bound: SizeBound, held: &dyn HeldMemory) -> Result<Bytes, DecompressError> {
     let open = || {
+        refuse_old_zstd(body)?;
         let mut reader = zstd::stream::read::Decoder::with_buffer(body)?;
         reader.window_log_max(MAX_ZSTD_WINDOW_LOG)?;
         Ok(reader)
     };
     stream(open, body.len(), bound, held, "zstd: invalid data")
+}
+
+/// Another crate may have compiled the decoders for versions before 0.8, which ignore the limit of the window.
+fn refuse_old_zstd(mut body: &[u8]) -> io::Result<()> {
+    while !body.is_empty() {
+        let is_known = matches!(body, [0x28, 0xb5, 0x2f, 0xfd, ..] | [0x50..=0x5f, 0x2a, 0x4d, 0x18, ..]);
+        let size = is_known.then(|| zstd::zstd_safe::find_frame_compressed_size(body).ok()).flatten();
+        body = size.and_then(|size| body.get(size..)).ok_or(io::ErrorKind::InvalidData)?;
+    }
+    Ok(())
 }
 
 /// Decompresses one or more LZ4 frames.

@@ -115,6 +115,7 @@ impl HttpClient {
             };
             let mut error = match connection.send(request).await {
                 Ok(response) => {
+                    route.check_answer(&server, response.status())?;
                     let lease = Lease { connection, server, pool };
                     return Ok(response.map(|incoming| Body::new(incoming, lease)));
                 }

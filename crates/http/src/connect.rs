@@ -45,6 +45,18 @@ pub(crate) enum Route<'a> {
     Tunnel(&'a Url),
 }
 
+impl Route<'_> {
+    /// Tells a refusal of a forwarding proxy from an answer of the server.
+    pub(crate) fn check_answer(self, server: &Origin, status: StatusCode) -> Result<(), HttpClientError> {
+        match self {
+            Self::Forwarded(proxy) if status == StatusCode::PROXY_AUTHENTICATION_REQUIRED => {
+                Err(refused(proxy, server, status))
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
 impl Connector {
     pub(crate) fn new(options: &HttpOptions) -> Self {
         let mut tcp = HttpConnector::new();
@@ -106,8 +118,7 @@ impl Connector {
         let error = match timeout(self.options.handshake_timeout, ask_for_tunnel(stream, request)).await {
             Ok(Ok(TunnelAnswer::Open(tunnel))) => return Ok(tunnel),
             Ok(Ok(TunnelAnswer::Refused(status))) if is_final(status) => {
-                let proxy = proxy.origin().to_string();
-                return Err(HttpClientError::ProxyRefuses { proxy, server: server.to_string(), status });
+                return Err(refused(proxy, server, status));
             }
             Ok(Ok(TunnelAnswer::Refused(status))) => io::Error::other(format!("it answers {status}")),
             Ok(Err(error)) => io::Error::other(with_causes(&error)),
@@ -118,7 +129,10 @@ impl Connector {
 
     async fn connect_tcp(&self, to: &Origin) -> io::Result<Box<dyn Stream>> {
         let uri = Uri::try_from(format!("http://{to}")).map_err(io::Error::other)?;
-        match self.tcp.clone().oneshot(uri).await {
+        // The connector's own timeout, which it divides among the addresses, leaves out the lookup of the name.
+        let limit = self.options.connect_timeout;
+        let late = |_| io::Error::new(ErrorKind::TimedOut, format!("no connection within {limit:?}"));
+        match timeout(limit, self.tcp.clone().oneshot(uri)).await.map_err(late)? {
             Ok(stream) => Ok(Box::new(stream.into_inner())),
             Err(error) => Err(match error.source().and_then(|source| source.downcast_ref::<io::Error>()) {
                 Some(cause) => io::Error::new(cause.kind(), cause.to_string()),
@@ -184,6 +198,10 @@ async fn connect_socket(path: &Path) -> Result<Box<dyn Stream>, HttpClientError>
         Ok(stream) => Ok(Box::new(stream)),
         Err(source) => Err(HttpClientError::Connect { server: format!("unix://{}", path.display()), source }),
     }
+}
+
+fn refused(proxy: &Url, server: &Origin, status: StatusCode) -> HttpClientError {
+    HttpClientError::ProxyRefuses { proxy: proxy.origin().to_string(), server: server.to_string(), status }
 }
 
 fn through(proxy: &Url, error: &io::Error) -> io::Error {

@@ -17,7 +17,7 @@ pub enum HttpClientError {
     #[error(transparent)]
     InvalidProxy(#[from] InvalidProxy),
     #[error(
-        "the proxy {proxy} refuses a tunnel to {server} with {status}: check the user and password in the proxy's URL, \
+        "the proxy {proxy} refuses to reach {server} with {status}: check the user and password in the proxy's URL, \
          or add the host to NO_PROXY"
     )]
     ProxyRefuses { proxy: String, server: String, status: StatusCode },

@@ -161,9 +161,22 @@ async fn an_upgrade_gets_a_tunnel_without_tls_too() {
 }
 
 #[tokio::test]
+async fn a_refusal_of_a_forwarding_proxy_is_no_answer_of_the_server() {
+    let proxy = Peer::start().await;
+    let client = HttpClient::new(&proxy.as_proxy(""));
+    let serve = async {
+        let mut stream = proxy.accept().await;
+        answer(&mut stream, "HTTP/1.1 407 No\r\ncontent-length: 0\r\n\r\n").await;
+        stream
+    };
+    let (result, _stream) = join(client.get("http://a/", DEADLINE, 0), serve).await;
+    assert!(matches!(result, Err(HttpClientError::ProxyRefuses { .. })), "{result:?}");
+}
+
+#[tokio::test]
 async fn errors_name_the_proxy_but_no_password() {
     for (response, limit, want) in [
-        ("HTTP/1.1 407 No\r\n\r\n", DEADLINE, "the proxy PROXY refuses a tunnel to a:443 with 407"),
+        ("HTTP/1.1 407 No\r\n\r\n", DEADLINE, "the proxy PROXY refuses to reach a:443 with 407"),
         (
             "HTTP/1.1 502 No\r\n\r\n",
             DEADLINE,

@@ -61,6 +61,10 @@ impl FromStr for Url {
     fn from_str(text: &str) -> Result<Self, InvalidUrl> {
         let (text, authorization) = split_credentials(text);
         let uri: Uri = text.parse().or(Err(InvalidUrl))?;
+        // In `ann:12/ab@host`, the port and the path are a password.
+        if authorization.is_none() && uri.port().is_some() && uri.path().contains('@') {
+            return Err(InvalidUrl);
+        }
         Ok(Self { authorization, ..Self::try_from(uri)? })
     }
 }
@@ -143,7 +147,7 @@ mod tests {
             ("https://ann:p%40ss@logs.test:8443/push?x=a@b", "https://logs.test:8443/push?x=a@b", "ann:p@ss"),
             ("http://ann:a@b+ 5%@host", "http://host/", "ann:a@b+ 5%"),
             ("http://token@[::1]:1/", "http://[::1]:1/", "token:"),
-            ("http://host:1/x@y", "http://host:1/x@y", ""),
+            ("http://host/x@y", "http://host/x@y", ""),
         ] {
             let url: Url = text.parse().unwrap();
             assert_eq!(url.uri.to_string(), uri);
@@ -156,7 +160,15 @@ mod tests {
 
     #[test]
     fn invalid_urls_are_refused() {
-        for text in ["", "larch:3100", "ftp://larch", "http://", "http://a b", "http://ann:pa/ss@host"] {
+        for text in [
+            "",
+            "larch:3100",
+            "ftp://larch",
+            "http://",
+            "http://a b",
+            "http://ann:pa/ss@host",
+            "http://ann:12/ss@host",
+        ] {
             assert_eq!(text.parse::<Url>(), Err(InvalidUrl), "{text}");
         }
     }

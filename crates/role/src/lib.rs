@@ -3,6 +3,8 @@
 //! A role implements [`Role`]. The process hands it a [`Host`] with the store, the cluster and the limits, and gets
 //! back a [`Service`]: modules to start, and routes to serve.
 //!
+//! A real role binds declared routes with `Handlers`, because the guard refuses all others.
+//!
 //! ```
 //! use axum::{Router, routing::get};
 //! use larch_role::{Host, Role, Service};

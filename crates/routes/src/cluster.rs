@@ -108,7 +108,7 @@ pub static MEMBERLIST: JsonRoute<RingPage> = json_route!(Route {
     name: "memberlist",
     description: "Lists all members that gossip knows.",
     path: "/memberlist",
-    methods: &[Method::GET, Method::POST, Method::PUT, Method::DELETE],
+    methods: &[Method::GET, Method::POST, Method::PUT, Method::DELETE, Method::PATCH, Method::OPTIONS],
     ..MEMBERS
 });
 

@@ -3,7 +3,7 @@
 use serde::Serialize;
 
 use crate::content::{Content, NO_CONTENT, NOT_FOUND, OBJECT, OK_TEXT, REDIRECT, json_of, reply};
-use crate::parameter::{STREAMS, boolean, choice, text};
+use crate::parameter::{Parameter, Place, STREAMS, boolean, choice, text};
 use crate::route::{
     AccessRole, DELETE, Effect, GET_OR_POST, JsonRoute, Need, PAGE, POST, Route, Served, Service, json_route,
 };
@@ -38,9 +38,9 @@ pub static OPENAPI: Route = Route {
 
 pub static READY: Route = Route {
     name: "ready",
-    description: "Returns `ready`, or 503 with the reason. `/ready?alive` always gets 200, for liveness \
-        probes.",
+    description: "Returns `ready`, or 503 with the reason.",
     path: "/ready",
+    parameters: &[text("alive", "Without a value, `/ready?alive` always gets 200, for liveness probes.")],
     need: Need::Nothing,
     replies: &[OK_TEXT],
     ..PAGE
@@ -128,7 +128,10 @@ pub static FLUSH_TENANT: Route = Route {
     name: "flush_tenant",
     description: "Flushes the tenant in `X-Scope-OrgID`, and waits for the upload.",
     path: "/flush/tenant",
-    parameters: &[text("streams", "Only the streams of this selector.").example(STREAMS)],
+    parameters: &[
+        Parameter { place: Place::Header, ..text("X-Scope-OrgID", "The tenant.") },
+        text("streams", "Only the streams of this selector.").example(STREAMS),
+    ],
     ..COMMAND
 };
 
@@ -151,7 +154,7 @@ pub static PREPARE_SHUTDOWN: Route = Route {
 
 pub static CANCEL_SHUTDOWN: Route = Route {
     name: "cancel_shutdown",
-    description: "Takes that back.",
+    description: "Makes the next stop an ordinary one again.",
     path: SHUTDOWN_MARKER.path,
     methods: DELETE,
     effect: Effect::Operation,

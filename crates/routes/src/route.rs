@@ -40,7 +40,7 @@ pub struct Route {
     pub(crate) json: Option<crate::Schema>,
 }
 
-/// A route whose success is a `T` in JSON. Handlers and clients that disagree about `T` do not compile.
+/// A route whose success is a `T` in JSON. `success`, `JsonBody` and the client take no other type with it.
 pub struct JsonRoute<T> {
     pub route: Route,
     pub(crate) response: PhantomData<fn() -> T>,

@@ -88,9 +88,9 @@ pub static RULE_STATES: JsonRoute<PrometheusAnswer<GroupList>> = json_route!(Rou
     path: "/prometheus/api/v1/rules",
     parameters: &[
         choice("type", &["alert", "record"], "Only rules of this kind."),
-        text("file", "Only this namespace.").repeatable(),
-        text("rule_group", "Only groups of this name.").repeatable(),
-        text("rule_name", "Only rules of this name.").repeatable()
+        text("file", "Only this namespace. `file[]` is the same.").repeatable(),
+        text("rule_group", "Only groups of this name. `rule_group[]` is the same.").repeatable(),
+        text("rule_name", "Only rules of this name. `rule_name[]` is the same.").repeatable()
     ],
     replies: &[NOT_FOUND, REFUSED],
     ..READ

@@ -37,7 +37,7 @@ pub fn all_routes() -> impl Iterator<Item = &'static Route> {
 
 /// The route of a path as it is declared, such as `/ui/{name}`.
 ///
-/// A method that the path lacks gets its route with the most effect, so that the guard never lets it pass as a read.
+/// A method that the path lacks gets its route with the most effect, so that the guard asks for that route's role before the 405.
 pub fn find(path: &str, method: &Method) -> Option<&'static Route> {
     let on_path = all_routes().filter(|route| route.path == path || route.aliases.contains(&path));
     on_path.max_by_key(|route| {

@@ -17,7 +17,7 @@ use crate::ingesters::Ingesters;
 use crate::metrics::Metrics;
 use crate::priority::LowPriority;
 use crate::settings::Config;
-use crate::suspects::SuspectIngesters;
+use crate::suspects::SuspectPeers;
 use crate::untied::Untied;
 
 pub(crate) struct Deps {
@@ -25,7 +25,7 @@ pub(crate) struct Deps {
     pub(crate) members: Members,
     pub(crate) ingesters: Ingesters,
     /// Planners that have failed a call.
-    pub(crate) planner_suspects: SuspectIngesters,
+    pub(crate) planner_suspects: SuspectPeers,
     pub(crate) transport: Arc<dyn Transport>,
     /// Connects to the queues of query-frontends, which have settings of their own.
     pub(crate) queues: Arc<dyn Transport>,
@@ -76,8 +76,8 @@ impl Deps {
 }
 
 /// Gossip reports a silent planner after a minute. Until then, the others can do its work.
-pub(crate) fn planner_suspects(env: &Env) -> SuspectIngesters {
-    SuspectIngesters::new(env.clone(), Duration::from_mins(1))
+pub(crate) fn planner_suspects(env: &Env) -> SuspectPeers {
+    SuspectPeers::new(env.clone(), Duration::from_mins(1))
 }
 
 /// Memory for all queries: twice the limit of one. A query may only take what is free, so the largest one

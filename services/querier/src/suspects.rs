@@ -7,7 +7,7 @@ use larch_runtime::Env;
 use larch_types::{Monotonic, NodeId};
 use parking_lot::Mutex;
 
-pub(crate) struct SuspectIngesters {
+pub(crate) struct SuspectPeers {
     env: Env,
     /// How long a peer stays a suspect.
     period: Duration,
@@ -15,7 +15,7 @@ pub(crate) struct SuspectIngesters {
     failures: Mutex<BTreeMap<NodeId, Monotonic>>,
 }
 
-impl SuspectIngesters {
+impl SuspectPeers {
     pub(crate) fn new(env: Env, period: Duration) -> Self {
         Self { env, period, failures: Mutex::default() }
     }

@@ -15,7 +15,7 @@ const OTHER_PROGRAMS: [&str; 9] =
     ["cargo", "sudo", "docker", "helm", "upgrade", "kubectl", "terraform", "tar", "larch-agent"];
 
 /// Commands that do not run, by a part of their text.
-const EXCUSED: [(&str, &str); 14] = [
+const EXCUSED: [(&str, &str); 15] = [
     ("-access.file", "needs access control; its tests run it"),
     ("larchctl access", "the same"),
     ("larchctl audit", "the same"),
@@ -25,6 +25,7 @@ const EXCUSED: [(&str, &str); 14] = [
     ("larchctl bucket", "needs a bucket; the tests of services/bucket run it"),
     ("sso.example.com", "needs Keycloak; `cargo xtask keycloak` runs it"),
     ("[--addr URL]", "shows an optional flag"),
+    ("all.pem", "needs a private CA; the tests of outbound calls use one"),
     ("larch -demo", "never ends; its tests run it"),
     ("larchctl tail", "never ends; the tests of larchctl run it"),
     ("larchctl sql", "needs the engine; the tests of SQL run it"),

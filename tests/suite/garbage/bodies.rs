@@ -9,7 +9,7 @@ use rand::rngs::StdRng;
 use rand::{Rng, RngExt, SeedableRng};
 use serde_json::json;
 
-use super::Verdict::{Answered, Refused};
+use super::Outcome::{Answered, Refused};
 use super::{SEED, Trial};
 
 const PUSH: (&str, &str) = ("POST", "/loki/api/v1/push");
@@ -165,8 +165,8 @@ fn deep_bodies(trial: &mut Trial) {
                 let is_known = endpoint == PUSH || !(2..5).contains(&number);
                 // Label values that are objects are stored as their JSON text.
                 let is_label = endpoint == PUSH && number == 2 && deep == &objects;
-                let verdict = if is_known && !is_label { Refused } else { Answered };
-                trial.send("deep JSON", endpoint, &[JSON], body, verdict);
+                let outcome = if is_known && !is_label { Refused } else { Answered };
+                trial.send("deep JSON", endpoint, &[JSON], body, outcome);
             }
             // Unknown fields are skipped at any depth.
             let skipped = within("{\"unknown\":", deep.clone(), ",\"streams\":[]}");

@@ -8,7 +8,7 @@ use larch_testkit::process::ServerProcess;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 
-use super::{PATIENCE, SEED, Trial, Verdict, is_silence, judge};
+use super::{Outcome, PATIENCE, SEED, Trial, is_silence, judge};
 
 const SLOW_CLIENTS: usize = 50;
 
@@ -50,10 +50,10 @@ pub(crate) fn check_cut_off(slow: Vec<TcpStream>) {
 
 pub(crate) fn run(trial: &mut Trial) {
     for (what, bytes) in requests() {
-        exchange(trial, what, &bytes, Verdict::Refused);
+        exchange(trial, what, &bytes, Outcome::Refused);
     }
     let climbing = b"GET /../../../etc/passwd HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n";
-    exchange(trial, "a path out of its root", climbing, Verdict::Answered);
+    exchange(trial, "a path out of its root", climbing, Outcome::Answered);
     websockets(trial);
 }
 
@@ -129,7 +129,7 @@ fn websockets(trial: &mut Trial) {
             format!("connection: Upgrade\r\nupgrade: h2c\r\n{key}sec-websocket-version: 13\r\n"),
         ),
     ] {
-        exchange(trial, what, &upgrade(&headers), Verdict::Refused);
+        exchange(trial, what, &upgrade(&headers), Outcome::Refused);
     }
     let good = upgrade(&format!("{asks}{key}sec-websocket-version: 13\r\n"));
     let mut random = StdRng::seed_from_u64(SEED);
@@ -178,14 +178,14 @@ fn misuse(larch: &ServerProcess, upgrade: &[u8], frames: &[u8]) -> Result<(), St
     Err("left open".to_owned())
 }
 
-fn exchange(trial: &mut Trial, what: &str, bytes: &[u8], verdict: Verdict) {
+fn exchange(trial: &mut Trial, what: &str, bytes: &[u8], outcome: Outcome) {
     trial.requests += 1;
     let answer = open(trial.larch.address(), PATIENCE).and_then(|mut stream| {
         let sent = stream.write_all(bytes);
         let answer = read_response(&mut BufReader::new(stream));
         sent.and(answer)
     });
-    if let Err(problem) = judge(&answer, verdict) {
+    if let Err(problem) = judge(&answer, outcome) {
         trial.report(&format!("{what}: {problem}"));
     }
 }

@@ -36,7 +36,7 @@ const SEED: u64 = 20_261_002;
 
 /// Allowed outcome of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Verdict {
+enum Outcome {
     /// An error status or a closed connection.
     Refused,
     /// An error or a success, because the request may be valid.
@@ -89,7 +89,7 @@ impl Trial {
         (method, path): (&str, &str),
         headers: &[(&str, &str)],
         body: &[u8],
-        verdict: Verdict,
+        outcome: Outcome,
     ) {
         self.requests += 1;
         let tenant = format!("garbage-{}", self.requests);
@@ -99,7 +99,7 @@ impl Trial {
             all.push(("x-scope-orgid", &tenant));
         }
         let answer = send_unchecked(self.larch.address(), (method, path), &all, body);
-        if let Err(problem) = judge(&answer, verdict) {
+        if let Err(problem) = judge(&answer, outcome) {
             self.report(&format!("{what}: {method} {} {headers:?}: {problem}", beginning(path)));
         }
         let peak = self.larch.peak_memory();
@@ -143,7 +143,7 @@ fn send_unchecked(
     read_response(&mut BufReader::new(stream)).map_err(|error| sent.err().unwrap_or(error))
 }
 
-fn judge(answer: &io::Result<HttpResponse>, verdict: Verdict) -> Result<(), String> {
+fn judge(answer: &io::Result<HttpResponse>, outcome: Outcome) -> Result<(), String> {
     match answer {
         Err(error) if is_silence(error) => Err("no answer in time".to_owned()),
         // The server closed the connection without reading the rest.
@@ -152,7 +152,7 @@ fn judge(answer: &io::Result<HttpResponse>, verdict: Verdict) -> Result<(), Stri
             true => Err(format!("{answer:?}")),
             false => Ok(()),
         },
-        Ok(answer) if verdict == Verdict::Answered && (200..400).contains(&answer.status) => Ok(()),
+        Ok(answer) if outcome == Outcome::Answered && (200..400).contains(&answer.status) => Ok(()),
         Ok(answer) => Err(format!("answered {answer:?}")),
     }
 }

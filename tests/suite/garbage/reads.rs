@@ -4,7 +4,7 @@ use larch_testkit::http::with_query;
 use rand::rngs::StdRng;
 use rand::{Rng, RngExt, SeedableRng};
 
-use super::Verdict::{Answered, Refused};
+use super::Outcome::{Answered, Refused};
 use super::{SEED, Trial};
 
 const QUERY_RANGE: &str = "/loki/api/v1/query_range";

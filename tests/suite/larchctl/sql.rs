@@ -26,7 +26,7 @@ fn form_of(request: &Request) -> BTreeMap<String, String> {
 }
 
 fn one_value(value: impl Into<Value>) -> String {
-    let data = json!({"columns": [{"name": "value"}], "rows": [[value.into()]]});
+    let data = json!({"columns": [{"name": "value", "type": "text"}], "rows": [[value.into()]]});
     response(200, &json!({"data": data}).to_string())
 }
 

@@ -60,7 +60,13 @@ fn choose(names: &[String]) -> Result<Vec<Step>, Failure> {
         return Err(Failure::new(format!("`{name}` is not a step: choose from {}", known.join(", "))));
     }
     let is_chosen = |step: &Step| names.is_empty() || names.iter().any(|name| name == step.name);
-    Ok(STEPS.into_iter().filter(is_chosen).collect())
+    let mut steps: Vec<Step> = STEPS.into_iter().filter(is_chosen).collect();
+    if steps.iter().any(|step| step.name == "clippy")
+        && let Some(tests) = steps.iter_mut().find(|step| step.name == "tests")
+    {
+        tests.run = test_run::run_beside_lints;
+    }
+    Ok(steps)
 }
 
 #[expect(clippy::disallowed_methods, reason = "prints the duration of each step")]

@@ -8,17 +8,26 @@ use crate::failure::Failure;
 use crate::repository::cargo;
 
 pub(super) fn run(root: &Path) -> Result<StepReport, Failure> {
+    run_and_count(root, || {})
+}
+
+pub(super) fn run_beside_lints(root: &Path) -> Result<StepReport, Failure> {
+    run_and_count(root, || clippy::start_in_background(root))
+}
+
+fn run_and_count(root: &Path, on_running: impl FnOnce()) -> Result<StepReport, Failure> {
     let name = format!("cargo test {}", EVERYTHING.join(" "));
     println!("{name}");
     let failed = |e| Failure::because(format!("run `{name}`"), e);
     let (reader, writer) = io::pipe().map_err(failed)?;
     // A single pipe keeps the names of test suites (stderr) before their results (stdout).
     let mut command = cargo(root);
-    command.arg("test").args(EVERYTHING).stdout(writer.try_clone().map_err(failed)?).stderr(writer);
+    command.args(["test", "--no-fail-fast"]).args(EVERYTHING);
+    command.stdout(writer.try_clone().map_err(failed)?).stderr(writer);
     let mut child = command.spawn().map_err(failed)?;
     // The command holds the write ends of the pipe. Without this, the reader would never see the end.
     drop(command);
-    let counted = pass_through(reader, || clippy::start_in_background(root)).map_err(failed);
+    let counted = pass_through(reader, on_running).map_err(failed);
     let status = child.wait().map_err(failed)?;
     let counts = counted?;
     if !status.success() {

@@ -17,7 +17,6 @@ const SECRET: &str = "--set=access.secret=keys";
 const INGRESS: &str = "--set=ingress.enabled=true,ingress.host=logs";
 const MONITOR: &str = "--set=monitoring.serviceMonitor=true";
 
-/// An older image rejects settings that it does not know, and lacks `?alive`.
 const WITHOUT_ACCESS: &[(&str, &str)] = &[
     ("config.yaml", "!access"),
     ("config.yaml", "!cluster_secret"),

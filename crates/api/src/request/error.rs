@@ -41,20 +41,18 @@ pub enum ParamError {
     NegativeInterval,
     #[error("invalid aggregation option")]
     Aggregation,
-    #[error("targetLabels has more than {0} names")]
-    TargetLabels(usize),
+    #[error("{0} has more than {1} names")]
+    TooManyNames(&'static str, usize),
     #[error("targetBytesPerShard must be a positive value")]
     TargetBytes,
     #[error("could not parse '{0}' parameter: {1}")]
     Time(&'static str, InvalidNumber),
-    #[error("a baseline needs baseline_start and a later baseline_end")]
-    Baseline,
+    #[error("a {0} needs {0}_start and a later {0}_end")]
+    NamedRange(&'static str),
     #[error("{0} must be a number from {min} to {max}", min = .1.min, max = .1.max)]
     NotInRange(&'static str, Count),
     #[error("{0} must be {1}")]
     Choice(&'static str, &'static str),
-    #[error("field has more than {0} names")]
-    FieldNames(u32),
     #[error(
         "cursor is damaged or from another version of Larch; pass it exactly as /larch/api/v1/rows returned it"
     )]

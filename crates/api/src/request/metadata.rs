@@ -120,7 +120,7 @@ impl VolumeRequest {
         };
         let target_labels = form.get("targetLabels").split(',').filter(|name| !name.is_empty());
         if target_labels.clone().count() > MAX_TARGET_LABELS {
-            return Err(ParamError::TargetLabels(MAX_TARGET_LABELS));
+            return Err(ParamError::TooManyNames("targetLabels", MAX_TARGET_LABELS));
         }
         Ok(Self {
             query: form.get("query").to_owned(),

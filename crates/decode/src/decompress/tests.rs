@@ -89,6 +89,8 @@ fn damage() {
         (deflate(&truncate(deflated(&whole)), BOUND, &Unmetered), "flate: corrupt input"),
         (deflate(&truncate(zlibbed(&whole)), BOUND, &Unmetered), "zlib: invalid data"),
         (zstd(b"{\"resourceLogs\":[]}", BOUND, &Unmetered), "zstd: invalid data"),
+        // Version 0.7, with a window of 128 MiB.
+        (zstd(b"\x27\xb5\x2f\xfd\x00\x88\x40\x00\x01a\xc0\x00\x00", BOUND, &Unmetered), "zstd: invalid data"),
         (zstd(&truncate(zstded(&whole)), BOUND, &Unmetered), "zstd: invalid data"),
         (lz4(b"{\"resourceLogs\":[]}", BOUND, &Unmetered), "lz4: invalid data"),
         (lz4(&truncate(lz4ed(&whole)), BOUND, &Unmetered), "lz4: invalid data"),

@@ -101,6 +101,8 @@ impl ServerCertVerifier for AnyCertificate {
 
 #[cfg(test)]
 mod tests {
+    use larch_testkit::certificates::TestCertificate;
+
     use super::*;
 
     #[test]
@@ -111,12 +113,10 @@ mod tests {
             std::fs::write(&path, text).unwrap();
             path.to_str().unwrap().to_owned()
         };
-        let key = rcgen::KeyPair::generate().unwrap();
-        let other_key = rcgen::KeyPair::generate().unwrap();
-        let certificate = rcgen::CertificateParams::new([]).unwrap().self_signed(&key).unwrap();
-        let good = file("good.pem", &certificate.pem());
-        let good_key = file("good.key", &key.serialize_pem());
-        let other_key = file("other.key", &other_key.serialize_pem());
+        let certificate = TestCertificate::self_signed(&[]);
+        let good = file("good.pem", &certificate.pem);
+        let good_key = file("good.key", &certificate.key);
+        let other_key = file("other.key", &TestCertificate::self_signed(&[]).key);
         let broken = file("broken.pem", "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n");
         let missing = folder.path().join("missing.pem").to_str().unwrap().to_owned();
         for ([cert_path, key_path, ca_path], text) in [

@@ -10,10 +10,15 @@ use serde_json::{Map, Value, json};
 
 use super::{is_required, items, members};
 use crate::content::{ANY_ERROR, TEXT};
-use crate::{Content, Count, Need, Parameter, ParameterKind, Place, Protocol, Route, SECTIONS};
+use crate::{
+    Content, Count, Effect, Need, Parameter, ParameterKind, Place, Protocol, Route, SECTIONS, Served,
+};
 
 /// The server, the guard or the forwarder can give these on any route, as plain text.
-pub(super) const COMMON_ERRORS: [u16; 9] = [400, 401, 403, 408, 413, 429, 500, 503, 504];
+pub(super) const COMMON_ERRORS: [u16; 10] = [400, 401, 403, 408, 413, 429, 431, 500, 503, 504];
+
+/// The default of `block_ingestion_status_code`.
+const BLOCKED: u16 = 260;
 
 struct Generators {
     responses: SchemaGenerator,
@@ -165,17 +170,29 @@ fn form_schema(route: &Route) -> Value {
 
 fn responses(route: &Route, generator: &mut SchemaGenerator) -> Value {
     let mut contents = BTreeMap::from(COMMON_ERRORS.map(|status| (status, vec![TEXT])));
+    if matches!(route.served, Served::OnlyBy(_)) {
+        contents.insert(404, vec![TEXT]);
+    }
+    if route.effect == Effect::Push {
+        contents.insert(BLOCKED, vec![TEXT]);
+    }
     contents.entry(route.status).or_default().extend(route.json.map(Content::Json));
     for reply in route.replies.iter().filter(|reply| reply.status != ANY_ERROR) {
         contents.entry(reply.status).or_default().push(reply.content);
     }
     for reply in route.replies.iter().filter(|reply| reply.status == ANY_ERROR) {
-        contents.range_mut(400..).for_each(|(_, all)| all.push(reply.content));
+        contents.range_mut(BLOCKED..).for_each(|(_, all)| all.push(reply.content));
     }
     let mut responses = Map::new();
     for (status, all) in contents {
         let described = if status >= 400 && matches!(all[..], [Content::Text("text/plain")]) {
             json!({"$ref": "#/components/responses/Error"})
+        } else if status == BLOCKED {
+            response(
+                "The limits block this push. `block_ingestion_status_code` can name another status.",
+                &all,
+                generator,
+            )
         } else {
             response(StatusCode::from_u16(status).unwrap().canonical_reason().unwrap(), &all, generator)
         };

@@ -94,7 +94,12 @@ impl HttpConfig {
         };
         let key = self.at.trim_end_matches('.').to_owned();
         let failed = |source| OpenError::Tls { key, source: Box::new(source) };
-        let tls = if speaks_tls { Some(Arc::new(tls.config().map_err(failed)?)) } else { None };
+        // The proxy of a plain store may need the CA too.
+        let tls = if speaks_tls || !self.ca_path.is_empty() {
+            Some(Arc::new(tls.config().map_err(failed)?))
+        } else {
+            None
+        };
         Ok(HttpOptions {
             tls,
             server_name: String::new(),

@@ -13,10 +13,12 @@ use hyper_util::server::conn::auto;
 use larch_runtime::{Clock, Env, Random, Scope};
 use larch_store::{Backend, Backing, OpenError, RetryPolicy, Store, StoreOptions};
 use larch_telemetry::{Format, Registry};
+use larch_testkit::certificates::TestCertificate;
 use larch_types::{Monotonic, Timestamp};
 use parking_lot::Mutex;
 use rustls::ServerConfig;
-use rustls::pki_types::PrivatePkcs8KeyDer;
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use s3s::auth::SimpleAuth;
 use s3s::service::{S3Service, S3ServiceBuilder};
 use serde_json::{Value, json};
@@ -252,20 +254,18 @@ impl Shared {
 
 /// A certificate for the loopback address as PEM, and a server that uses it.
 pub(crate) fn certificate() -> (String, Arc<ServerConfig>) {
-    let key = rcgen::KeyPair::generate().unwrap();
-    let certificate =
-        rcgen::CertificateParams::new(["127.0.0.1".to_owned()]).unwrap().self_signed(&key).unwrap();
+    let certificate = TestCertificate::self_signed(&["127.0.0.1"]);
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let config = ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .unwrap()
         .with_no_client_auth()
         .with_single_cert(
-            vec![certificate.der().clone()],
-            PrivatePkcs8KeyDer::from(key.serialize_der()).into(),
+            vec![CertificateDer::from_pem_slice(certificate.pem.as_bytes()).unwrap()],
+            PrivateKeyDer::from_pem_slice(certificate.key.as_bytes()).unwrap(),
         )
         .unwrap();
-    (certificate.pem(), Arc::new(config))
+    (certificate.pem, Arc::new(config))
 }
 
 /// Accepts connections and never responds.

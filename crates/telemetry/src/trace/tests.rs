@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use larch_testkit::certificates::TestCertificate;
 use larch_types::{Timestamp, TraceContext};
 use opentelemetry_proto::tonic::collector::trace::v1::trace_service_server::{
     TraceService, TraceServiceServer,
@@ -212,16 +213,13 @@ async fn ended_spans_are_exported() {
 
 #[tokio::test]
 async fn only_trusted_collectors_receive_spans() {
-    let [own, other] = [(); 2].map(|()| {
-        let key = rcgen::KeyPair::generate().unwrap();
-        let params = rcgen::CertificateParams::new(["127.0.0.1".to_owned()]).unwrap();
-        (params.self_signed(&key).unwrap().pem(), key.serialize_pem())
-    });
+    let own = TestCertificate::self_signed(&["127.0.0.1"]);
+    let other = TestCertificate::self_signed(&["127.0.0.1"]);
     for (ca, outcome) in [
-        (&own.0, "larch_trace_spans_exported_total 1\n"),
-        (&other.0, "larch_trace_spans_dropped_total{reason=\"export_failed\"} 1\n"),
+        (&own.pem, "larch_trace_spans_exported_total 1\n"),
+        (&other.pem, "larch_trace_spans_dropped_total{reason=\"export_failed\"} 1\n"),
     ] {
-        let tls = ServerTlsConfig::new().identity(Identity::from_pem(&own.0, &own.1));
+        let tls = ServerTlsConfig::new().identity(Identity::from_pem(&own.pem, &own.key));
         let server = Server::builder().tls_config(tls).unwrap();
         let collector = Collector::default();
         let ca_file = tempfile::NamedTempFile::new().unwrap();
@@ -232,7 +230,7 @@ async fn only_trusted_collectors_receive_spans() {
         };
         let metrics = exported_to(server, &collector, change, || drop(info_span!("span"))).await;
         assert!(metrics.contains(outcome), "{metrics}");
-        assert_eq!(collector.spans().len(), usize::from(ca == &own.0));
+        assert_eq!(collector.spans().len(), usize::from(ca == &own.pem));
     }
 }
 

@@ -37,7 +37,7 @@ fn exit_codes_tell_a_sick_ring_from_a_missing_server() {
     let sick = serve(200, ring);
     let locked = serve(403, "no");
     check(&sick, "ring status", 1, "Do not stop another zone:\n  A is lost\n");
-    check(&sick, "ring status -o jsonl", 1, "{\"id\":\"A\",\"state\":\"LOST\"}\n");
+    check(&sick, "ring status -o jsonl", 1, r#"{"id":"A","state":"LOST","#);
     check(&sick, "ring status --wait --timeout 1ms", 1, "no other zone may be stopped yet:\n  A is lost");
     check(&sick, "ring status --timeout 1s", 2, "--wait");
     check(&sick, "ring forget B", 2, "no ingester has the id B");

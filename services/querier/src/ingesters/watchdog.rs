@@ -16,7 +16,7 @@ use larch_rpc::{CallContext, CallError, CallStream, Transport, name_wait};
 use larch_runtime::Env;
 use larch_types::ErrorKind;
 
-use crate::suspects::SuspectIngesters;
+use crate::suspects::SuspectPeers;
 
 /// Together they detect a failure within 3 s.
 const PROBE_EVERY: Duration = Duration::from_secs(1);
@@ -28,7 +28,7 @@ const SUSPECT_FOR: Duration = Duration::from_secs(15);
 pub(crate) struct Watchdog {
     env: Env,
     transport: Arc<dyn Transport>,
-    pub(super) suspects: SuspectIngesters,
+    pub(super) suspects: SuspectPeers,
 }
 
 /// Names an ingester in errors.
@@ -42,7 +42,7 @@ impl fmt::Display for IngesterName<'_> {
 
 impl Watchdog {
     pub(super) fn new(env: Env, transport: Arc<dyn Transport>) -> Self {
-        Self { suspects: SuspectIngesters::new(env.clone(), SUSPECT_FOR), env, transport }
+        Self { suspects: SuspectPeers::new(env.clone(), SUSPECT_FOR), env, transport }
     }
 
     /// Waits for a call as long as the ingester answers probes.

@@ -79,12 +79,12 @@ impl FieldsRequest {
         let bounds = Bounds::read(form, now)?.check()?;
         let names: BTreeSet<&str> = form.all("field").filter(|name| !name.is_empty()).collect();
         if names.len() > TOP_FIELDS.max as usize {
-            return Err(ParamError::FieldNames(TOP_FIELDS.max));
+            return Err(ParamError::TooManyNames("field", TOP_FIELDS.max as usize));
         }
         let baseline = match (form.time("baseline_start")?, form.time("baseline_end")?) {
             (None, None) => None,
             (Some(start), Some(end)) if start < end => Some(Bounds { start, end }),
-            _ => return Err(ParamError::Baseline),
+            _ => return Err(ParamError::NamedRange("baseline")),
         };
         Ok(Self {
             query: form.get("query").to_owned(),

@@ -78,9 +78,7 @@ impl RemoteClient {
     pub(super) fn is_temporary(&self, error: &RemoteWriteError) -> bool {
         match error {
             RemoteWriteError::Endpoint(EndpointError::Refused { status, .. }) => {
-                status.is_server_error()
-                    || *status == StatusCode::PROXY_AUTHENTICATION_REQUIRED
-                    || (*status == StatusCode::TOO_MANY_REQUESTS && self.retries_429)
+                status.is_server_error() || (*status == StatusCode::TOO_MANY_REQUESTS && self.retries_429)
             }
             RemoteWriteError::Endpoint(_) => true,
             _ => false,
