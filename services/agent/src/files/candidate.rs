@@ -143,7 +143,14 @@ impl Candidate {
         let copying = (self.stat.size as i64).saturating_mul(COPY_NANOS_PER_BYTE).saturating_add(COPY_NANOS);
         let is_truncated_after =
             |live: Stat| live.identity.inode == file.mark.inode && live.modified >= self.stat.modified;
-        is_recent && writing <= copying && sight.at_path.is_some_and(is_truncated_after)
+        // logrotate's `renamecopy` creates the new log, and then copies the old one.
+        let is_replaced = |live: Stat| {
+            live.identity.inode != file.mark.inode
+                && live.born() >= self.stat.born().saturating_sub(COPY_NANOS)
+        };
+        is_recent
+            && writing <= copying
+            && sight.at_path.is_some_and(|live| is_truncated_after(live) || is_replaced(live))
     }
 
     /// Whether a file with a doubtful name is the known file or its copy, and not a neighbour with the same header.

@@ -83,6 +83,24 @@ fn copies_keep_the_extension() {
     }
 }
 
+/// logrotate's `renamecopy`.
+#[test]
+fn late_copies_keep_the_extension() {
+    check_seeds(0, FILES, async |scene| {
+        for _ in 0..3 {
+            scene.write(LOG, 5);
+            scene.settle().await;
+            shift(scene);
+            scene.disk.rename(LOG, "/log/app.log.tmp");
+            scene.disk.append(LOG, "");
+            scene.disk.append("/log/app.1.log", scene.disk.content("/log/app.log.tmp"));
+            scene.disk.remove("/log/app.log.tmp");
+        }
+        scene.write(LOG, 5);
+        scene.wait(120_000).await;
+    });
+}
+
 #[test]
 fn files_keep_the_extension_while_the_agent_is_down() {
     for pattern in ["*.log", "app.log"] {

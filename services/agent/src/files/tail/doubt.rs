@@ -56,6 +56,13 @@ impl Tail {
                 .and_then(|handle| mark::still_matches(known, &mut Content::new(handle, None)))
                 .unwrap_or(false)
         };
+        // The copy of a deleted file has no mark of its own until a search follows the end of the original.
+        let deleted = self.files.iter().filter(|file| file.stat.is_deleted && file.stat.size == stat.size);
+        let finished = self.finished.iter().filter(|known| known.offset == stat.size);
+        let mut originals = deleted.map(|file| &file.state.mark).chain(finished);
+        if originals.any(|known| known.offset > 0 && has_content(known)) {
+            return true;
+        }
         let mut marks = self.finished.iter().filter(|known| known.inode == stat.identity.inode);
         marks
             .any(|known| (known.modified == stat.modified && known.offset == stat.size) || has_content(known))
