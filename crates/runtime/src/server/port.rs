@@ -30,7 +30,7 @@ const BACKLOG: u32 = 4_096;
 /// The HTTP or the gRPC port.
 pub struct Server {
     protocol: Protocol,
-    /// What the log calls it.
+    /// Name of the port in log lines.
     name: &'static str,
     settings: ServerSettings,
     env: Env,
