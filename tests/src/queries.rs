@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use larch_testkit::http::{Client, with_query};
 use larch_testkit::recorded::difference;
+use larch_testkit::soak;
 use serde_json::{Value, json};
 
 use crate::cases::{check_against_list, ids_in_table, ids_listed, read_cases, text};
@@ -28,6 +29,16 @@ impl RecordedQueries {
         assert!(cases.len() > 500, "{} cases", cases.len());
         let mut listed = ids_in_table(KNOWN);
         listed.extend(ids_listed(NOT_YET));
+        Self { cases, listed }
+    }
+
+    /// One of six shares of the cases, or all of them in a soak. For tests that repeat them in many states of a server.
+    pub fn share(number: usize) -> Self {
+        let shares = soak::size(6, 1);
+        let all = Self::read();
+        let cases = Vec::from_iter(all.cases.into_iter().skip(number % shares).step_by(shares));
+        let mut listed = all.listed;
+        listed.retain(|id| cases.iter().any(|case| text(case, "id") == id));
         Self { cases, listed }
     }
 

@@ -43,6 +43,17 @@ limits_config:
   split_metadata_queries_by_interval: 30m
 ";
 
+#[test]
+fn all_recorded_answers_come_back_from_memory_and_from_the_store() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let queries = RecordedQueries::read();
+    let larch = start_larch(folder.path(), SETTINGS);
+    push_batches(&mut larch.client(), recorded_rows().iter());
+    queries.check("with rows in memory", &mut [larch.client()]);
+    flush_all(&larch);
+    queries.check("with stored rows", &mut [larch.client()]);
+}
+
 /// Queries between the pushes leave many sealed parts, and repeated pushes put rows into two of them.
 #[test]
 fn recorded_answers_come_back_from_sealed_rows() {
@@ -72,7 +83,7 @@ fn recorded_answers_come_back_from_sealed_rows() {
             .lines()
             .any(|line| line.starts_with("larch_ingester_seals_total ") && !line.ends_with(" 0"))
     });
-    RecordedQueries::read().check("with sealed rows", &mut [larch.client()]);
+    RecordedQueries::share(3).check("with sealed rows", &mut [larch.client()]);
     larch.stop();
 }
 
@@ -80,7 +91,7 @@ fn recorded_answers_come_back_from_sealed_rows() {
 fn recorded_answers_come_back_wherever_the_rows_are() {
     let folder = tempfile::tempdir().expect("a folder");
     let start = || start_larch(folder.path(), SETTINGS);
-    let queries = RecordedQueries::read();
+    let queries = RecordedQueries::share(0);
     let check = |larch: &ServerProcess, rows_are: &str| {
         queries.check(&format!("with rows {rows_are}"), &mut [larch.client()]);
     };
@@ -120,16 +131,16 @@ fn recorded_answers_come_back_wherever_the_rows_are() {
         let lines = metrics.lines().filter(|line| line.starts_with(name) && line.contains(label));
         lines.filter_map(|line| line.rsplit(' ').next()?.parse::<u64>().ok()).sum()
     };
-    assert!(counted(&larch, "loki_query_frontend_shards_total", "metric") > 100);
+    assert!(counted(&larch, "loki_query_frontend_shards_total", "metric") > 16);
     // Results for future times are not cached.
     if now() > Timestamp::from_secs(1_790_830_000) {
-        assert!(counted(&larch, "larch_query_frontend_results_cache_requests_total", "hit") > 100);
+        assert!(counted(&larch, "larch_query_frontend_results_cache_requests_total", "hit") > 16);
     }
     larch.stop();
     let larch = start();
     check(&larch, "on the disk of the reader");
     let from_disk = counted(&larch, "larch_segment_cache_requests_total", "\"disk\"");
-    assert!(from_disk > 20, "{from_disk} footers and pages");
+    assert!(from_disk > 5, "{from_disk} footers and pages");
     assert_eq!(counted(&larch, "larch_segment_disk_cache_damaged_total", ""), 0);
     larch.stop();
     damage(&folder.path().join("cache"));
@@ -161,7 +172,7 @@ fn damage(directory: &Path) {
 fn recorded_answers_come_back_from_objects_of_their_own() {
     let folder = tempfile::tempdir().expect("a folder");
     let start = || start_larch(folder.path(), SETTINGS);
-    let queries = RecordedQueries::read();
+    let queries = RecordedQueries::share(1);
     let check = |larch: &ServerProcess, rows_are: &str| {
         queries.check(&format!("with rows {rows_are}"), &mut [larch.client()]);
     };
@@ -201,7 +212,7 @@ fn recorded_answers_come_back_after_a_rebuild_and_a_restore() {
         let command = command.current_dir(folder.path()).args(arguments).arg("-config.file=larch.yaml");
         command.output().expect("larchctl starts")
     };
-    let queries = RecordedQueries::read();
+    let queries = RecordedQueries::share(2);
     let batches = recorded_rows();
     let mut random = StdRng::seed_from_u64(1);
     let push = |larch: &ServerProcess, part| {

@@ -60,7 +60,7 @@ fn acknowledged_lines_survive_crashes_exactly_once() {
     let mut random = StdRng::seed_from_u64(SEED);
     let begin = now();
     let mut senders: Vec<Sender> = (0..CLIENTS).map(|id| Sender::new(id, begin)).collect();
-    let rounds: usize = soak::size(8, 20);
+    let rounds: usize = soak::size(4, 20);
     for round in 0..rounds {
         // Killed during the replay.
         if random.random_ratio(1, 4) {

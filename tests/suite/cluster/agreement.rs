@@ -21,8 +21,7 @@ limits_config:
 "
 );
 
-fn check_queries(cluster: &Cluster) {
-    let queries = RecordedQueries::read();
+fn check_queries(cluster: &Cluster, queries: &RecordedQueries) {
     let rows = recorded_rows();
     let mut clients = cluster.clients();
     let count = clients.len();
@@ -60,7 +59,7 @@ fn each_role_in_a_process_of_its_own() {
         ],
         SETTINGS,
     );
-    check_queries(&cluster);
+    check_queries(&cluster, &RecordedQueries::share(3));
     check_pushes(&cluster);
 }
 
@@ -68,17 +67,17 @@ fn each_role_in_a_process_of_its_own() {
 fn three_processes_with_all_roles() {
     let nodes = [node("a", "larch", "a"), node("b", "larch", "b"), node("c", "larch", "c")];
     let mut cluster = Cluster::start_with(&nodes, SETTINGS, &REPLICATED);
-    check_queries(&cluster);
+    check_queries(&cluster, &RecordedQueries::share(4));
     check_pushes(&cluster);
     push_batches(&mut cluster.node("b").client(), recorded_rows().iter());
     cluster.kill("a");
-    RecordedQueries::read().check("with adopted copies of stored rows", &mut cluster.clients());
+    RecordedQueries::share(0).check("with adopted copies of stored rows", &mut cluster.clients());
 }
 
 #[test]
 fn groups_of_roles() {
     let group = |target| Node { target, ..node(target, "larch", "a") };
     let cluster = Cluster::start(&[group("read"), group("write"), group("backend")], SETTINGS);
-    check_queries(&cluster);
+    check_queries(&cluster, &RecordedQueries::share(5));
     check_pushes(&cluster);
 }

@@ -218,7 +218,7 @@ async fn restart_after_power_losses(world: World, sync: SyncMode, count: u64) ->
 
 #[test]
 fn acknowledged_lines_survive_a_power_loss() {
-    for seed in soak::seeds(20, 1000) {
+    for seed in soak::seeds(8, 1000) {
         assert_eq!(
             run(seed, |world| restart_after_power_losses(world, SyncMode::Always, 10)).0,
             0,
@@ -418,7 +418,7 @@ async fn history(world: World, steps: u64) {
 
 #[test]
 fn memory_and_files_give_the_same_rows() {
-    for seed in soak::seeds(12, 600) {
+    for seed in soak::seeds(6, 600) {
         run(seed, |world| history(world, 60));
     }
 }

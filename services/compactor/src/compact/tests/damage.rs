@@ -154,9 +154,16 @@ fn objects_of_other_versions_are_named_and_kept() {
         let with_fact = writer.fill_day(2, 4).await;
         let place = SegmentPlace::of(&tenant(), &with_segment[0]);
         // The version is 36 bytes before the end of a segment, and 8 bytes after the start of a fact.
-        writer.flip(&place.key, place.offset + place.bytes - 36).await;
+        let end = (place.offset + place.bytes) as usize;
+        let mut bytes = writer.context.store.get(&place.key, 1 << 20).await.unwrap().to_vec();
+        let footer_len = u32::from_le_bytes(*bytes[end - 40..].first_chunk().unwrap()) as usize;
+        raise_version(&mut bytes, end - 36, end - 40 - footer_len..end - 16);
+        writer.context.store.put(&place.key, bytes.into()).await.unwrap();
         let fact = writer.first_fact(with_fact[0].partition).await;
-        writer.flip(&fact, 8).await;
+        let mut bytes = writer.context.store.get(&fact, 1 << 20).await.unwrap().to_vec();
+        let checksum_at = bytes.len() - 8;
+        raise_version(&mut bytes, 8, 0..checksum_at);
+        writer.context.store.put(&fact, bytes.into()).await.unwrap();
 
         let mut one = compactor(&world, true, &Members::default());
         let day = with_segment[0].partition;
@@ -180,6 +187,13 @@ fn objects_of_other_versions_are_named_and_kept() {
             one.context.store.get(&key, 1 << 20).await.unwrap();
         }
     });
+}
+
+/// Also renews the checksum, which follows the bytes that it covers.
+fn raise_version(bytes: &mut [u8], at: usize, covered: std::ops::Range<usize>) {
+    bytes[at] += 1;
+    let checksum = xxhash_rust::xxh3::xxh3_64(&bytes[covered.clone()]);
+    bytes[covered.end..][..8].copy_from_slice(&checksum.to_le_bytes());
 }
 
 /// Merging the wrong rows would remove the last trace of the right ones.

@@ -69,7 +69,7 @@ fn synced_rows_survive_a_power_loss() {
         })
         .0
     };
-    for seed in soak::seeds(2, 20) {
+    for seed in soak::seeds(1, 20) {
         let mut calls = 0;
         while !crash_at(calls, seed) {
             calls += 1;

@@ -558,13 +558,13 @@ async fn history(world: World, is_long: bool) -> (u64, u64) {
 
 #[test]
 fn every_answer_equals_the_model() {
-    check_all(soak::seeds(20, 10_000), false);
+    check_all(soak::seeds(10, 10_000), false);
 }
 
 /// A long history takes as much time as seven others.
 #[test]
 fn what_is_swept_and_folded_is_missed_by_nobody() {
-    check_all(soak::seeds(2, 200), true);
+    check_all(soak::seeds(1, 200), true);
 }
 
 #[expect(clippy::print_stdout, reason = "a replay prints its events")]

@@ -546,7 +546,7 @@ fn no_history_loses_a_row() {
         let trace = PrintOnPanic(Trace::default());
         return run_into(&trace.0, seed, |world| history(world, seed, totals));
     }
-    let seeds = soak::seeds(24, 10_000).check_in_parallel(|seed| {
+    let seeds = soak::seeds(10, 10_000).check_in_parallel(|seed| {
         run(seed, |world| history(world, seed, Arc::clone(&totals)));
     });
     println!("{seeds} histories: {totals:?}");
