@@ -72,7 +72,10 @@ impl<'a> Neighbours<'a> {
             let Some(index) = known.get(&base.path) else { continue };
             let identity = lane.disk.stat(path).ok().flatten().map(|stat| stat.identity);
             let is_distinct = |identity: &FileIdentity| {
-                !lane.claims.contains(*identity) && !may_be_fresh_copy(path, &base.path, &around)
+                // logrotate's `renamecopy` copies the log while it has this name.
+                let originals = [base.path.clone(), base.path.with_added_extension("tmp")];
+                !lane.claims.contains(*identity)
+                    && !originals.iter().any(|original| may_be_fresh_copy(path, original, &around))
             };
             let distinct = identity.filter(is_distinct);
             neighbours.asked.extend(distinct.map(|_| *index));

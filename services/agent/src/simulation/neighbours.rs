@@ -86,19 +86,27 @@ fn copies_keep_the_extension() {
 /// logrotate's `renamecopy`.
 #[test]
 fn late_copies_keep_the_extension() {
-    check_seeds(0, FILES, async |scene| {
-        for _ in 0..3 {
+    for pause in [0, 1500] {
+        check_seeds(0, FILES, async |scene| {
+            for _ in 0..3 {
+                scene.write(LOG, 5);
+                scene.settle().await;
+                shift(scene);
+                scene.disk.rename(LOG, "/log/app.log.tmp");
+                scene.disk.append(LOG, "");
+                let content = scene.disk.content("/log/app.log.tmp");
+                for half in content.chunks(content.len().div_ceil(2)) {
+                    scene.disk.append("/log/app.1.log", half);
+                    if pause > 0 {
+                        scene.wait(pause / 2).await;
+                    }
+                }
+                scene.disk.remove("/log/app.log.tmp");
+            }
             scene.write(LOG, 5);
-            scene.settle().await;
-            shift(scene);
-            scene.disk.rename(LOG, "/log/app.log.tmp");
-            scene.disk.append(LOG, "");
-            scene.disk.append("/log/app.1.log", scene.disk.content("/log/app.log.tmp"));
-            scene.disk.remove("/log/app.log.tmp");
-        }
-        scene.write(LOG, 5);
-        scene.wait(120_000).await;
-    });
+            scene.wait(120_000).await;
+        });
+    }
 }
 
 #[test]

@@ -95,9 +95,9 @@ impl Tail {
             };
             let stat = file.content.as_ref().map(|content| content.stat()).transpose()?;
             let is_gone = found.is_none() && stat.is_none();
-            // It may have been compressed too quickly for its rotated name to be seen.
-            let is_just_deleted = file.is_live && stat.is_some_and(|stat| stat.is_deleted);
-            if is_gone || is_just_deleted {
+            // It may have been compressed or copied before it was deleted, and never have had its rotated name.
+            let is_deleted = stat.is_some_and(|stat| stat.is_deleted);
+            if is_gone || is_deleted {
                 let stranger = search.find_stranger(view, &state, file.content.as_mut());
                 if stranger.is_some_and(|path| self.learn(path)) {
                     return Ok(());
