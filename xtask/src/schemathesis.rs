@@ -35,6 +35,13 @@ const CHECKS: &str =
 /// A server without the engine of SQL answers statements with 501.
 const CONFIGURATION: &str = r#"checks.not_a_server_error.expected-statuses = ["2xx", "3xx", "4xx", "501"]"#;
 
+/// Lets it write the bodies whose types it does not know.
+const HOOKS: &str = r#"import schemathesis
+
+schemathesis.serializer.alias(["application/x-ndjson", "application/vnd.serilog.clef"], "text/plain")
+schemathesis.serializer.alias("application/x-protobuf", "application/octet-stream")
+"#;
+
 /// Returns false if a response is a server error, or is not declared.
 pub(crate) fn run(root: &Path) -> Result<bool, Failure> {
     let Some(schemathesis) = find("schemathesis") else {
@@ -59,7 +66,9 @@ fn check(schemathesis: &Path, folder: &Path, larch: SocketAddr) -> Result<bool, 
     call(larch, "POST", "/loki/api/v1/push", &push.to_string())?;
     call(larch, "POST", "/loki/api/v1/rules/shop", RULES)?;
     write(&folder.join("schemathesis.toml"), CONFIGURATION)?;
+    write(&folder.join("hooks.py"), HOOKS)?;
     let status = Command::new(schemathesis)
+        .env("SCHEMATHESIS_HOOKS", "hooks")
         .args([
             "run",
             &format!("http://{larch}/larch/api/v1/openapi.json"),
