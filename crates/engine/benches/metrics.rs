@@ -85,7 +85,7 @@ fn measure(name: &str, text: &str, data: &Data, rounds: usize) {
             query.read_chunk(&[0], rows, &chunk, &mut decoder, &mut accumulator, &seen).unwrap();
             chunk.recycle(&mut decoder);
         }
-        by_columns = accumulator.rows_by_columns();
+        by_columns = (STREAMS * ROWS) as u64 - accumulator.rebuilt_rows().total();
         query.finish(vec![accumulator], &data.table, || true).unwrap().unwrap();
         best = best.min(cpu_seconds() - start);
     }

@@ -4,10 +4,15 @@
 //! any number of threads read chunks in parallel, each into an accumulator of its own. The query then merges
 //! the accumulators into the answer.
 //!
-//! Timestamps select the rows in the time range, and line filters search the columns of the lines. Then there are two paths.
-//! The *column path* runs the other stages once for each combination of the needed fields and metadata. The *row path* rebuilds
-//! the lines that are left and runs the stages on each. Results equal those of the reference evaluator in `larch-logql`,
-//! whose stages and arithmetic also run here.
+//! | folder | does |
+//! |---|---|
+//! | `plan` | turns the stages into operators on the labels that the query needs |
+//! | `scan` | finds the rows of a chunk in the time range, and the pages to fetch |
+//! | `operators` | filters and parses these rows in their columns |
+//! | `collectors` | makes the answer from the rows that are left |
+//!
+//! Results equal those of the reference evaluator in `larch-logql`, whose stages and arithmetic also run here. It is also the
+//! last resort: rows that the operators cannot decide are rebuilt, and pass through its pipeline one by one.
 //!
 //! A metric query that needs no lines takes the cheapest exact source: counts of histograms
 //! ([`MetricQuery::add_counted`]), sizes in the index ([`MetricQuery::read_index`]), or the columns of times, lengths,
@@ -52,57 +57,27 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
-mod accumulator;
-mod chunk;
-mod chunk_reader;
-mod chunk_rows;
-mod column_samples;
-mod column_set;
-mod columns;
-mod counted;
-mod counts;
-mod dedup;
-mod error;
-mod fields;
-mod filter;
-mod finish;
-mod hidden;
-mod label_needles;
-mod logs;
-mod loose;
-mod metadata;
-mod outcome;
-mod outcome_key;
-mod overlap;
-mod patterns;
-mod query;
-mod range;
-mod series;
-mod span;
-mod stored_rows;
-mod streams;
-mod table;
-mod ties;
-mod values;
-mod volume;
-mod windows;
+mod collectors;
+mod operators;
+mod plan;
+mod scan;
 
-pub use accumulator::MetricAccumulator;
-pub use chunk_rows::{ChunkRows, StreamRows};
-pub use column_set::ColumnSet;
-pub use counted::CountedRows;
-pub use dedup::Deduplicator;
-pub use error::ReadFailure;
-pub use fields::{CountedField, FieldCounter, FieldCounts, FieldQuery};
-pub use hidden::{DeletedRows, HiddenRows, InvalidDelete, RowHider, StreamVisibility, request_id};
-pub use label_needles::{LabelNeedles, NeedlePages};
-pub use logs::{ChunkPages, LogEntries, LogQuery, Survivors};
-pub use loose::LooseRow;
-pub use overlap::{ContestedTimes, Coverage, Overlaps};
-pub use patterns::{Pattern, PatternCounts, PatternQuery};
-pub use query::MetricQuery;
-pub use range::VolumeLabels;
-pub use streams::{KnownStream, StreamLabels, StreamTable};
-pub use table::{PartialTable, TableQuery, parse_filter, table_selection};
-pub use ties::TieFinder;
-pub use volume::{Bucket, Volume, Volumes};
+pub use collectors::fields::{CountedField, FieldCounter, FieldCounts, FieldQuery};
+pub use collectors::logs::{ChunkPages, LogEntries, LogQuery, Survivors};
+pub use collectors::metric::accumulator::MetricAccumulator;
+pub use collectors::metric::counted::CountedRows;
+pub use collectors::metric::query::MetricQuery;
+pub use collectors::metric::range::VolumeLabels;
+pub use collectors::metric::volume::{Bucket, Volume, Volumes};
+pub use collectors::patterns::{Pattern, PatternCounts, PatternQuery};
+pub use collectors::table::{PartialTable, TableQuery, parse_filter, table_selection};
+pub use operators::label_needles::{LabelNeedles, NeedlePages};
+pub use scan::chunk_rows::{ChunkRows, LooseRow, StreamRows};
+pub use scan::column_set::ColumnSet;
+pub use scan::dedup::Deduplicator;
+pub use scan::error::ReadFailure;
+pub use scan::hidden::{DeletedRows, HiddenRows, InvalidDelete, RowHider, StreamVisibility, request_id};
+pub use scan::overlap::{ContestedTimes, Coverage, Overlaps};
+pub use scan::rebuilt::{RebuildReason, RebuiltRows};
+pub use scan::streams::{KnownStream, StreamLabels, StreamTable};
+pub use scan::ties::TieFinder;

@@ -115,8 +115,9 @@ impl Selector {
 /// The values of one condition on labels, if a row can only contain them as they are.
 fn label_literals(groups: &[Vec<LabelNeedle>]) -> Literals {
     let is_plain = |byte: u8| matches!(byte, b' '..=b'~') && !b"\"'/\\".contains(&byte);
-    let is_literal =
-        |needle: &LabelNeedle| !needle.name.starts_with(DETECTED_LEVEL) && needle.value.bytes().all(is_plain);
+    let is_literal = |needle: &LabelNeedle| {
+        !needle.is_part && !needle.name.starts_with(DETECTED_LEVEL) && needle.value.bytes().all(is_plain)
+    };
     let usable = groups.iter().filter(|group| group.iter().all(is_literal));
     let Some(best) = usable.max_by_key(|group| group.iter().map(|needle| needle.value.len()).min()) else {
         return Literals::new();

@@ -6,8 +6,9 @@ use libmimalloc_sys::{mi_option_set_default, mi_option_t};
 
 /// How long mimalloc keeps freed memory before it returns it to the system. A busy ingester fills and flushes
 /// a tenant's arena in about a second. With mimalloc's default of one second, it would hold the memory of two
-/// arenas. Measured in bench/RESULTS.md.
-const PURGE_DELAY_MILLIS: c_long = 2;
+/// arenas. With much less, queries fault in new pages for each chunk, and take up to twice as long. Measured in
+/// bench/RESULTS.md.
+const PURGE_DELAY_MILLIS: c_long = 100;
 
 /// `mi_option_purge_delay` in mimalloc.h. The bindings have no constant for it.
 const PURGE_DELAY: mi_option_t = 15;

@@ -27,7 +27,7 @@ pub fn build_pipeline(stages: &[&Stage]) -> Result<stage::Pipeline, ParseError> 
 }
 
 /// Builds a single stage.
-pub(crate) fn stage_of(written: &Stage, hints: &Hints) -> Result<CompiledStage, ParseError> {
+pub fn stage_of(written: &Stage, hints: &Hints) -> Result<CompiledStage, ParseError> {
     stage(written, hints.clone()).map_err(|error| refused(written.to_string(), &error))
 }
 
@@ -44,7 +44,7 @@ pub(crate) fn unwrap(unwrap: &Unwrap) -> Result<(stage::Unwrap, Vec<stage::Label
 }
 
 /// Builds a single label filter.
-pub(crate) fn filter(written: &LabelFilter) -> Result<stage::LabelFilter, ParseError> {
+pub fn filter(written: &LabelFilter) -> Result<stage::LabelFilter, ParseError> {
     label_filter(written).map_err(|error| refused(format!("| {written}"), &error))
 }
 

@@ -41,11 +41,16 @@ pub(crate) fn check_label_template(label: &str, text: &str) -> Result<(), String
 }
 
 /// The labels that a template reads. An invalid template may read everything.
-pub(crate) fn template_uses(text: &str) -> InputUsage {
+pub fn template_uses(text: &str) -> InputUsage {
     match Template::parse("", text, uncompiled) {
         Ok(template) => template.input_usage(),
         Err(_) => InputUsage { fields: Vec::new(), all_fields: true, line: true },
     }
+}
+
+/// The label, if the template is nothing but its value.
+pub(crate) fn single_label(text: &str) -> Option<String> {
+    Template::parse("", text, uncompiled).ok()?.single_field().map(str::to_owned)
 }
 
 /// Replaces the regex compiler when a template is parsed but not run.

@@ -63,6 +63,10 @@ pub enum SemanticError {
     #[error("sort and sort_desc doesn't allow grouping by ")]
     SortGrouping,
     #[error(
+        "approx_count_distinct takes neither unwrap nor without, and cannot group by the label that it counts"
+    )]
+    CountDistinct,
+    #[error(
         "unexpected literal for {} leg of logical/set binary operation ({}): {}",
         .side.as_str(), .op.as_str(), six_decimals(*.value)
     )]

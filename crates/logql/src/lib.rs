@@ -37,7 +37,6 @@ mod compile;
 mod discover;
 mod error;
 mod eval;
-mod fields;
 mod float;
 mod fuzz;
 mod lex;
@@ -54,8 +53,8 @@ mod watch;
 
 pub use analysis::{
     FOLD_VARIANTS, FilterNeedles, LabelNeed, LabelNeedle, LineSearch, Merge, NeedleKind, NoNeedle, Reach,
-    Scan, SplitQuery, Subquery, ascii_needles, countable, filter_needles, line_search, pipeline_needles,
-    range_scan, reach, reads_clock, scans, split_metric,
+    Scan, SplitQuery, Subquery, ascii_needles, countable, filter_needles, labels_read, line_search,
+    pipeline_needles, range_scan, reach, reads_clock, scans, split_metric,
 };
 pub use ast::{
     BinaryExpr, BinaryOp, CompareOp, Conversion, Expr, Extraction, FormatValue, Group, Grouping, LabelFilter,
@@ -64,8 +63,9 @@ pub use ast::{
     VectorAggregation, VectorMatching, VectorOp,
 };
 pub use budget::{BudgetError, Memory, MemoryPool, QueryBudget, StopFlag, StopOnDrop};
-pub use build::{build_line_filter, build_pipeline};
+pub use build::{build_line_filter, build_pipeline, filter as build_label_filter, stage_of as build_stage};
 pub use check::{check_pattern_filters, check_stages};
+pub use compile::template_uses;
 pub use discover::{
     FieldFinder, InvalidName, LevelDetector, fuzz_fields, fuzz_level, normalized_name, readable_value,
     service_name,
@@ -74,9 +74,8 @@ pub use error::{MAX_QUERY_BYTES, ParseError, SemanticError};
 pub use eval::{
     EntryLabels, EvalError, EvalLimits, Identity, InputRow, LabelSet, LivePipeline, LogEvaluation, LogParams,
     LogRow, MetricAnswer, MetricEvaluation, MetricProgram, OrderedRow, Origin, Point, RangeQuery, Sample,
-    SampleWindow, Sampler, Series, SeriesLabels, Steps, evaluate_window, quantile_of,
+    SampleWindow, Sampler, Series, SeriesLabels, Steps, Summary, evaluate_window, quantile_of,
 };
-pub use fields::{FieldParser, FieldPlan, NeededLabel, ParserKind, Verdict};
 pub use fuzz::fuzz_parse;
 pub use larch_types::Direction;
 pub use order::{front_filters, run_order};
@@ -87,7 +86,7 @@ pub use pattern::{InvalidPattern, Pattern, PatternPart};
 pub use print::pretty;
 pub use regex::{
     AnyOf, Flavor, LabelMatcher, Needle, Regex, RegexError, RegexFault, RequiredNeedles,
-    compile_for_template, fuzz_regex, translate_regex,
+    compile_for_template, fuzz_regex, required as required_needles, translate_regex,
 };
 pub use regexes::{check_matcher_regexes, matcher_regex_bytes, needs_automaton};
 pub use row_filter::RowFilter;

@@ -67,6 +67,8 @@ pub struct LabelNeedle {
     pub may_be_capture: bool,
     /// A parser may decode the value from a JSON or logfmt field of the line.
     pub may_be_field: bool,
+    /// The label must only contain the value, in any case of its ASCII letters.
+    pub is_part: bool,
 }
 
 /// Alternatives. A row must have at least one of them. Never empty.
@@ -225,8 +227,8 @@ pub(crate) fn to_direction(direction: Direction) -> i32 {
 
 impl From<LabelNeedle> for wire::types::LabelNeedle {
     fn from(needle: LabelNeedle) -> Self {
-        let LabelNeedle { name, value, may_be_capture, may_be_field } = needle;
-        Self { name, value, may_be_capture, may_be_field }
+        let LabelNeedle { name, value, may_be_capture, may_be_field, is_part } = needle;
+        Self { name, value, may_be_capture, may_be_field, is_part }
     }
 }
 
@@ -234,12 +236,12 @@ impl TryFrom<wire::types::LabelNeedle> for LabelNeedle {
     type Error = InvalidMessage;
 
     fn try_from(needle: wire::types::LabelNeedle) -> Result<Self, InvalidMessage> {
-        let wire::types::LabelNeedle { name, value, may_be_capture, may_be_field } = needle;
+        let wire::types::LabelNeedle { name, value, may_be_capture, may_be_field, is_part } = needle;
         // Rows without the label have the empty value, and no index lists them.
         if value.is_empty() {
             return Err(InvalidMessage::new("value", "empty"));
         }
-        Ok(Self { name, value, may_be_capture, may_be_field })
+        Ok(Self { name, value, may_be_capture, may_be_field, is_part })
     }
 }
 

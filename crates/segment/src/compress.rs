@@ -25,6 +25,9 @@ pub(crate) struct Encoder {
     zstd: Compressor<'static>,
     /// Context for planes of numbers and codes.
     planes: Compressor<'static>,
+    level: i32,
+    /// Created on first use.
+    thorough: Option<Compressor<'static>>,
 }
 
 /// Planes have no repeats that higher levels could find. Short matches in them are chance: they save nothing, and decode
@@ -32,14 +35,27 @@ pub(crate) struct Encoder {
 const PLANE_LEVEL: i32 = 1;
 const MIN_PLANE_MATCH: u32 = 7;
 
+/// Texts that shrink this much, such as the messages of Windows, consist of long repeats. A higher level finds more of them:
+/// it saves a quarter, and is fast on such input.
+const REPETITIVE_RATIO: usize = 24;
+const MIN_REPETITIVE_BYTES: usize = 64 << 10;
+const THOROUGH_LEVEL: i32 = 7;
+
 impl Encoder {
     pub(crate) fn new(level: i32) -> Self {
-        Self { zstd: new_compressor(level, 0), planes: new_compressor(PLANE_LEVEL, MIN_PLANE_MATCH) }
+        let planes = new_compressor(PLANE_LEVEL, MIN_PLANE_MATCH);
+        Self { zstd: new_compressor(level, 0), planes, level, thorough: None }
     }
 
     /// Appends a blob: decoded length, kind, and the bytes. A blob extends to the end of its page.
     pub(crate) fn put_blob(&mut self, out: &mut Vec<u8>, data: &[u8]) {
+        let start = out.len();
         put_blob(&mut self.zstd, out, data);
+        let is_repetitive = data.len() >= MIN_REPETITIVE_BYTES.max((out.len() - start) * REPETITIVE_RATIO);
+        if is_repetitive && self.level < THOROUGH_LEVEL {
+            out.truncate(start);
+            put_blob(self.thorough.get_or_insert_with(|| new_compressor(THOROUGH_LEVEL, 0)), out, data);
+        }
     }
 
     /// Like `put_blob`, for a plane of numbers or codes.

@@ -16,7 +16,7 @@ pub(crate) const HEADER: [u8; 8] = *b"LARCHSEG";
 pub(crate) const MAGIC: [u8; 8] = *b"GESHCRAL";
 
 /// Version of the format. Segments of any other version are refused.
-pub const VERSION: u16 = 2;
+pub const VERSION: u16 = 3;
 
 /// Version of the section with this code.
 pub(crate) const fn section_version(code: u64) -> u64 {
@@ -56,12 +56,12 @@ pub enum Column {
     MetadataRest,
     /// Metadata column, numbered in the order in which the shapes page introduces it.
     Metadata(u32),
-    /// The skeletons of the lines, and the codecs of their fields.
+    /// The skeletons of the lines.
     Head,
-    /// The codes and numbers of the fields.
-    Narrow,
-    /// The ids and free texts of the fields.
-    Wide,
+    /// The codecs, codes and numbers of a group of fields.
+    Narrow(u8),
+    /// The ids and free texts of a group of fields.
+    Wide(u8),
     /// Lengths of the lines.
     Lengths,
 }
@@ -70,7 +70,46 @@ pub enum Column {
 const FIRST_METADATA: u64 = 16;
 
 /// Above the code of any column of metadata, of which a chunk has at most 256.
+const FIRST_GROUP: u64 = 512;
 const LENGTHS: u64 = 1024;
+
+/// One group for narrow lines and for words, and sixteen for the fields of wide lines. Each further one would cost two
+/// entries of the directory and a frame of zstd.
+pub(crate) const GROUPS: u8 = 17;
+
+/// A set of the pages that hold the lines of a chunk.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct LinePages(pub(crate) u64);
+
+impl LinePages {
+    pub const NONE: Self = Self(0);
+    pub const ALL: Self = Self(u64::MAX);
+    /// The skeletons, and the codes and numbers of narrow lines.
+    pub const FIRST: Self = Self::of(Column::Head).union(Self::of(Column::Narrow(0)));
+
+    pub(crate) const fn of(column: Column) -> Self {
+        Self(match column {
+            Column::Head => 1,
+            Column::Narrow(group) => 2 << group,
+            Column::Wide(group) => 1 << 32 << group,
+            _ => 0,
+        })
+    }
+
+    #[must_use]
+    pub const fn union(self, other: Self) -> Self {
+        Self(self.0 | other.0)
+    }
+
+    pub const fn has(self, column: Column) -> bool {
+        self.0 & Self::of(column).0 != 0
+    }
+
+    /// Whether it has the texts of narrow lines, or of more than two groups.
+    pub const fn is_large(self) -> bool {
+        self.has(Column::Wide(0)) || (self.0 >> 32).count_ones() > 2
+    }
+}
 
 impl Column {
     /// Code that identifies the column in files.
@@ -83,8 +122,8 @@ impl Column {
             Self::Shapes => 5,
             Self::MetadataRest => 6,
             Self::Head => 8,
-            Self::Narrow => 9,
-            Self::Wide => 10,
+            Self::Narrow(group) => FIRST_GROUP + group as u64,
+            Self::Wide(group) => FIRST_GROUP + (GROUPS + group) as u64,
             Self::Lengths => LENGTHS,
             Self::Metadata(number) => FIRST_METADATA + number as u64,
         }
@@ -99,11 +138,11 @@ impl Column {
             5 => Self::Shapes,
             6 => Self::MetadataRest,
             8 => Self::Head,
-            9 => Self::Narrow,
-            10 => Self::Wide,
             LENGTHS => Self::Lengths,
-            code if code >= FIRST_METADATA && code - FIRST_METADATA <= u32::MAX as u64 => {
-                Self::Metadata((code - FIRST_METADATA) as u32)
+            FIRST_METADATA..FIRST_GROUP => Self::Metadata((code - FIRST_METADATA) as u32),
+            FIRST_GROUP.. if code - FIRST_GROUP < GROUPS as u64 => Self::Narrow((code - FIRST_GROUP) as u8),
+            FIRST_GROUP.. if code - FIRST_GROUP < 2 * GROUPS as u64 => {
+                Self::Wide((code - FIRST_GROUP) as u8 - GROUPS)
             }
             _ => return None,
         })
@@ -122,7 +161,7 @@ impl Column {
             Self::Levels => Section::Levels,
             Self::Shapes => Section::Shapes,
             Self::MetadataRest | Self::Metadata(_) => Section::Metadata,
-            Self::Head | Self::Narrow | Self::Wide => Section::Lines,
+            Self::Head | Self::Narrow(_) | Self::Wide(_) => Section::Lines,
             Self::Lengths => Section::Lengths,
         }
     }

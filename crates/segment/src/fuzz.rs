@@ -1,16 +1,18 @@
 //! Fuzzing entry point for all code that decodes untrusted bytes.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 
-use crate::column::blobs::{PageBuffers, Pages};
-use crate::column::encode::put_lines;
+use crate::column::blobs::Pages;
+use crate::column::lines::{StoredLines, put_lines};
 use crate::column::search;
-use crate::column::stored::{Picks, StoredColumn};
+use crate::column::stored::{OpenColumn, Picks, StoredColumn};
 use crate::compress::{Decoder, Encoder};
 use crate::error::{Corrupt, ReadError, Section};
 use crate::filter::Filter;
 use crate::footer::Footer;
-use crate::format::{MAX_CHUNK_ROWS, read_directory};
+use crate::format::{Column, MAX_CHUNK_ROWS, read_directory};
 use crate::histogram::Histograms;
 use crate::index::{Index, IndexBytes, LabelTest, Selector};
 use crate::metadata_names::MetadataNames;
@@ -18,8 +20,8 @@ use crate::page::values::ValuesPage;
 use crate::page::{optional, runs, shapes, stamps, times};
 use crate::reader::directory::ChunkDirectory;
 use crate::reader::verify::verify;
-use crate::split::Value;
 use crate::texts::{Substring, Texts};
+use crate::wire::{put_bytes, put_varint};
 
 /// Decodes the bytes as a whole segment. Checksums reject nearly all random input, so it also decodes them
 /// as each kind of page and section. Must never panic, nor use more memory than the format allows for input
@@ -74,18 +76,40 @@ fn read_as_page(page: &Bytes, rows: usize) -> Result<(), ReadError> {
 
 /// Small columns are wholly in the head, so random input reaches all codecs without passing zstd.
 pub(crate) fn read_as_head(head: &Bytes, rows: usize) -> Result<(), ReadError> {
-    let narrow = Some(head.clone());
-    let wide = Some(head.clone());
     let decoder = &mut Decoder::new();
-    let pages = Pages::new(head.to_vec(), narrow, wide, Section::Lines);
+    let mut page = Vec::new();
+    put_bytes(&mut page, &stored_blob(head));
+    page.extend_from_slice(head);
+    let page = Bytes::from(page);
+    let needle = Substring::any_case(b"a1");
+    if let Ok(lines) = StoredLines::open(&page, rows, |_| Ok(Some(page.clone())), &Arc::default(), decoder) {
+        drop(search::rows_with(&lines, &needle, &[], head.len(), decoder));
+        drop(lines.rebuild(Picks { indexes: None, times: &[] }, decoder));
+    }
+    let pages = Pages::new(head.to_vec(), head.clone(), Some(head.clone()), Section::Lines);
     let column = StoredColumn::open(&pages, rows)?;
-    drop(search::rows_with(&column, &Substring::any_case(b"a1"), &[], head.len(), &pages, decoder));
-    drop(column.floats(&[], &pages, decoder));
+    drop(search::values_with(
+        OpenColumn { column: &column, pages: &pages },
+        &needle,
+        &[],
+        head.len(),
+        decoder,
+    ));
+    drop(column.floats(Picks { indexes: None, times: &[] }, &pages, decoder));
     for indexes in [Some(&[rows as u32 / 2][..rows.min(1)]), None] {
         let values = column.values(Picks { indexes, times: &[] }, &pages, decoder)?;
         (0..indexes.map_or(rows, <[u32]>::len)).for_each(|value| _ = values.get(value));
     }
     Ok(())
+}
+
+/// A blob that is not compressed.
+fn stored_blob(data: &[u8]) -> Vec<u8> {
+    let mut blob = Vec::new();
+    put_varint(&mut blob, data.len() as u64);
+    blob.push(0);
+    blob.extend_from_slice(data);
+    blob
 }
 
 /// Stores the lines of the input as columns. They must come back unchanged, and a search must find the right rows. The first
@@ -103,30 +127,29 @@ pub fn fuzz_lines(data: &[u8]) {
     assert!(check_lines(&lines, &[lines.get(0)]).is_ok());
 }
 
-/// Panics unless the lines are rebuilt and searched rightly. Returns the column and its pages.
-pub(crate) fn check_lines(lines: &Texts, needles: &[&[u8]]) -> Result<(StoredColumn, Pages), ReadError> {
+/// Panics unless the lines are rebuilt and searched rightly.
+pub(crate) fn check_lines(lines: &Texts, needles: &[&[u8]]) -> Result<StoredLines, ReadError> {
     let times: Vec<i64> =
         (0..lines.len() as i64).map(|row| 1_790_812_800_000_000_000 + row * 1_234_567_891).collect();
-    let values: Vec<Value<'_>> =
-        lines.iter().zip(&times).map(|(text, time)| Value { text, time: *time }).collect();
-    let mut encoder = Encoder::new(1);
     let decoder = &mut Decoder::new();
-    let mut parts = PageBuffers::new(&mut encoder);
-    put_lines(&values, &mut parts, &mut |_| {});
-    let narrow = Some(parts.narrow.into());
-    let wide = Some(parts.wide.into());
-    let pages = Pages::new(parts.head, narrow, wide, Section::Lines);
-    let column = StoredColumn::open(&pages, lines.len())?;
-    assert!(*column.values(Picks { indexes: None, times: &times }, &pages, decoder)?.entries == *lines);
+    let pages = put_lines(lines.view(), &times, &mut Encoder::new(1), &mut |_| {});
+    let page_of = |column| {
+        let page = pages.iter().find(|(own, _)| *own == column);
+        page.map(|(_, bytes)| Bytes::copy_from_slice(bytes)).unwrap_or_default()
+    };
+    let head = page_of(Column::Head);
+    let stored =
+        StoredLines::open(&head, lines.len(), |column| Ok(Some(page_of(column))), &Arc::default(), decoder)?;
+    assert!(stored.rebuild(Picks { indexes: None, times: &times }, decoder)? == *lines);
     for needle in needles.iter().flat_map(|text| [Substring::new(text), Substring::any_case(text)]) {
         let rows = lines.view().rows_with(&needle.finder, needle.ignores_case);
-        let found = search::rows_with(&column, &needle, &times, lines.bytes.len() << 4, &pages, decoder)?;
+        let found = search::rows_with(&stored, &needle, &times, lines.bytes.len() << 4, decoder)?;
         assert!(found.is_none_or(|found| found == rows), "{needle:?}");
         let times: Vec<i64> = rows.iter().map(|row| times[*row as usize]).collect();
-        let picked = column.values(Picks { indexes: Some(&rows), times: &times }, &pages, decoder)?;
-        assert!(picked.entries.iter().eq(rows.iter().map(|row| lines.get(*row as usize))));
+        let picked = stored.rebuild(Picks { indexes: Some(&rows), times: &times }, decoder)?;
+        assert!(picked.iter().eq(rows.iter().map(|row| lines.get(*row as usize))));
     }
-    Ok((column, pages))
+    Ok(stored)
 }
 
 fn read_as_footer(bytes: &[u8]) -> Result<(), Corrupt> {

@@ -57,12 +57,13 @@ mod wire;
 mod writer;
 
 pub use column::byte_set::ByteSet;
+pub use column::facts::KeyPresence;
 pub use column::templates::Skeleton;
 pub use compress::Decoder;
 pub use error::{Corrupt, OpenError, ReadError, Section};
 pub use filter::{DayIndex, DayIndexPart, DayIndexSources, DayIndexWriter, Filter, Probe, is_indexed};
 pub use footer::{Provenance, Totals};
-pub use format::{Column, PageRef, VERSION as FORMAT_VERSION};
+pub use format::{Column, LinePages, PageRef, VERSION as FORMAT_VERSION};
 pub use fuzz::{fuzz_lines, fuzz_reader, segment_examples};
 pub use histogram::{Histograms, LevelCount, MinuteCount, StreamCounts};
 pub use index::{Index, LabelTest, Selector, SeriesSpan, StreamWalk};
@@ -92,4 +93,5 @@ pub use tally::{RowTally, select_disjoint};
 pub use texts::{Lines, PickedLines, Substring, Texts, Values};
 pub use writer::{
     BuilderStream, BuiltSegment, CopySource, Effort, SegmentBuilder, SegmentWriter, WriteError,
+    full_chunk_bytes,
 };

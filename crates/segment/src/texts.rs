@@ -69,7 +69,17 @@ impl Texts {
         self.view().iter()
     }
 
-    pub(crate) fn with_capacity(texts: usize, bytes: usize) -> Self {
+    /// All texts. The byte between two of them belongs to neither.
+    pub fn buffer(&self) -> &[u8] {
+        &self.bytes
+    }
+
+    /// The memory of the texts.
+    pub const fn size(&self) -> usize {
+        self.bytes.len() + self.starts.len() * size_of::<u32>()
+    }
+
+    pub fn with_capacity(texts: usize, bytes: usize) -> Self {
         let mut starts = Vec::with_capacity(texts + 1);
         starts.push(0);
         Self { bytes: Vec::with_capacity(bytes), starts }
@@ -93,7 +103,7 @@ impl Texts {
         Ok(Self { bytes, starts })
     }
 
-    pub(crate) fn push(&mut self, text: &[u8]) {
+    pub fn push(&mut self, text: &[u8]) {
         self.bytes.extend_from_slice(text);
         self.end();
     }

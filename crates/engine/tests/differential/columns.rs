@@ -104,7 +104,7 @@ const VALUES: [&str; 14] = [
 const VALUED: [usize; 5] = [0, 3, 4, 7, 16];
 
 /// Random numbers from a seed.
-struct Rng {
+pub(crate) struct Rng {
     state: u64,
     has_leading_zeros: bool,
     /// Makes columns with so few values that they are dictionaries.
@@ -112,7 +112,12 @@ struct Rng {
 }
 
 impl Rng {
-    fn below(&mut self, bound: usize) -> usize {
+    pub(crate) fn new(seed: u64) -> Self {
+        let state = (seed + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        Self { state, has_leading_zeros: true, has_few_values: seed % 3 == 2 }
+    }
+
+    pub(crate) fn below(&mut self, bound: usize) -> usize {
         // Xorshift.
         self.state ^= self.state << 13;
         self.state ^= self.state >> 7;
@@ -120,7 +125,7 @@ impl Rng {
         (self.state >> 11) as usize % bound
     }
 
-    fn one_of<'t>(&mut self, of: &[&'t str]) -> &'t str {
+    pub(crate) fn one_of<'t>(&mut self, of: &[&'t str]) -> &'t str {
         of[self.below(of.len())]
     }
 
@@ -189,13 +194,48 @@ fn line(rng: &mut Rng, form: usize) -> String {
         24 => format!("error {n} of id {id} and {m}"),
         25 => format!("[{method}] [x{m}] status={n} Error {n} of {m}"),
         26 => format!("10.0.{m}.{n} - \"{method} /p/{n}\" {n} {m}"),
-        _ => format!("head {id} id {n} {id} d{m} {k}"),
+        27 => format!("head {id} id {n} {id} d{m} {k}"),
+        _ => {
+            let word = rng.one_of(&[
+                "error",
+                "error",
+                "info",
+                "\\u0065rror",
+                "err\\/or",
+                "érror",
+                "\u{fffd}",
+                "E\\q",
+            ]);
+            real_line(form, word, [&n, &m, &k, &id])
+        }
+    }
+}
+
+/// Forms as in the logs of containers and of Windows: escapes, other alphabets, and formats inside of strings.
+fn real_line(form: usize, word: &str, [n, m, k, id]: [&str; 4]) -> String {
+    match form {
+        28 => format!(r#"{{"log":"12:00 {word} of \u003cid {id}\u003e took {n}\n","user":"u{m}"}}"#),
+        29 => format!(r#"{{"log":"{{\"status\":{n},\"user\":\"{word}\",\"took\":{k}}}\n","took":{m}}}"#),
+        30 => format!(r#"{{"log":"got status={n} user={word} a.b={k} {id}","level":"{word}"}}"#),
+        31 => format!(
+            r#"{{"log":"an {word} of C:\\user {id}","a":[{{"b":{n}}},"{word}",[{k}]],"user":{{"b":"{word}"}}}}"#
+        ),
+        32 => {
+            format!("{{\"log\":\"ошибка {word} of {id} user\u{a0}={m}\",\"status\":\"10.0.{}.1\"}}", n.len())
+        }
+        33 => format!(r#"log="an {word} of {id}" status={n} user=é{m} took={k}"#),
+        _ => {
+            let more: String = (0..40)
+                .map(|key| format!(r#","key{key}":"{id}{id}{id}{id} {k} and some more words""#))
+                .collect();
+            format!(r#"{{"status":{n},"log":"{word} of {id}","user":"u{m}"{more},"took":{k}}}"#)
+        }
     }
 }
 
 /// Rows of few streams and forms, so that segments store few skeletons. Two segments hold the first and the
 /// second half, so no row is contested.
-fn rows(rng: &mut Rng, forms: &[usize]) -> Vec<HeldRow> {
+pub(crate) fn rows(rng: &mut Rng, forms: &[usize]) -> Vec<HeldRow> {
     let forms: Vec<usize> = (0..1 + rng.below(3)).map(|_| forms[rng.below(forms.len())]).collect();
     let first_stream = rng.below(STREAMS.len());
     let streams = 1 + rng.below(3);
@@ -230,8 +270,8 @@ fn query(rng: &mut Rng, more: &[&str]) -> String {
     shape.replace("{}", &format!("{{app=~\".+\"}} {filter} {stages} "))
 }
 
-/// Checks some queries over random rows. `each` gets the text of a query and the number of rows that were
-/// evaluated by columns.
+/// Checks some queries over random rows. `each` gets the text of a query and the number of rows whose lines
+/// were not rebuilt.
 fn run(
     seed: u64,
     forms: &[usize],
@@ -240,16 +280,12 @@ fn run(
 ) {
     let range = (Timestamp::EPOCH, Timestamp::from_secs(SECONDS));
     let steps = Steps::range(Timestamp::from_secs(5), range.1, Span::from_secs(9)).expect("steps");
-    let mut rng = Rng {
-        state: (seed + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15),
-        has_leading_zeros: true,
-        has_few_values: seed % 3 == 2,
-    };
+    let mut rng = Rng::new(seed);
     let rows = rows(&mut rng, forms);
     for _ in 0..4 {
         let text = queries(&mut rng);
         match check(&text, steps, &rows, range, 1 + rng.below(2)) {
-            Ok(by_columns) => each(&text, by_columns),
+            Ok(rebuilt) => each(&text, 240_u64.saturating_sub(rebuilt)),
             Err(error) => panic!("seed {seed}: {error}"),
         }
     }

@@ -47,7 +47,7 @@ impl<'r> Layout<'r> {
     }
 
     /// Runs a metric query. Chunks are dealt to the accumulators of several threads in turn. Also returns the
-    /// number of rows that were evaluated by columns.
+    /// number of rows whose lines were rebuilt.
     pub(crate) fn answer(
         &self,
         query: &MetricQuery,
@@ -106,9 +106,9 @@ impl<'r> Layout<'r> {
                 }
             }
         }
-        let by_columns = accumulators.iter().map(|one| one.rows_by_columns()).sum();
+        let rebuilt = accumulators.iter().map(|one| one.rebuilt_rows().total()).sum();
         let answer = query.finish(accumulators, &streams.table, || true)?;
-        Ok((answer.expect("an answer, because the query is not stopped"), by_columns))
+        Ok((answer.expect("an answer, because the query is not stopped"), rebuilt))
     }
 
     /// Like `answer` for a log query. Also returns the number of chunks that were not read.

@@ -8,5 +8,6 @@ mod fields;
 mod layout;
 mod logs;
 mod metrics;
+mod operators;
 mod random_fields;
 mod rows;

@@ -174,7 +174,7 @@ fn to_text(answer: Result<MetricAnswer, String>) -> Vec<(LabelSet, String)> {
     }
 }
 
-/// Returns the number of rows that were evaluated by columns.
+/// Returns the number of rows whose lines were rebuilt.
 pub(crate) fn check(
     text: &str,
     steps: Steps,
@@ -196,7 +196,7 @@ fn check_within(
     limits: &EvalLimits,
 ) -> Result<u64, TestCaseError> {
     let Ok(metric) = parse_metric(text) else { return Ok(0) };
-    let mut by_columns = 0;
+    let mut rebuilt = 0;
     // The engine expects that the caller has selected the streams.
     let expr = Expr::Metric(metric.clone());
     let selectors = scans(&expr);
@@ -213,7 +213,7 @@ fn check_within(
                 answer = layout.answer(&again.expecting_errors(), &ranges, threads);
             }
             let answer = answer.map(|(answer, rows)| {
-                by_columns = rows;
+                rebuilt = rows;
                 answer
             });
             answer.map_err(|failure| match failure {
@@ -226,10 +226,10 @@ fn check_within(
         answer.as_ref().err().is_some_and(|error: &String| error.starts_with(text))
     };
     if starts_with(&found, "maximum number of series") && starts_with(&want, "pipeline error") {
-        return Ok(by_columns);
+        return Ok(rebuilt);
     }
     prop_assert_eq!(to_text(found), to_text(want), "{}", text);
-    Ok(by_columns)
+    Ok(rebuilt)
 }
 
 proptest! {

@@ -164,16 +164,14 @@ fn rows(templates: &[String], metadata: Option<Index>, limit: usize, mut seed: u
     rows
 }
 
-/// `line` gets the number of the row. Some rows must take the column path.
+/// `line` gets the number of the row. Not all lines may be rebuilt.
 fn check_lines(query: &str, line: fn(usize) -> String) {
     let mut rows = rows(&[String::new()], None, 1, 0);
     rows.iter_mut().enumerate().for_each(|(number, row)| row.line = line(number).into_bytes());
     let start = Timestamp::EPOCH;
     let end = Timestamp::from_secs(SECONDS);
-    assert!(
-        metrics::check(query, Steps::at(end), &rows, (start, end), 1).expect("equal answers") > 0,
-        "{query}"
-    );
+    let rebuilt = metrics::check(query, Steps::at(end), &rows, (start, end), 1).expect("equal answers");
+    assert!(rebuilt < ROWS as u64, "{query}");
 }
 
 #[test]

@@ -6,6 +6,7 @@
 use crate::ast::{LineFilter, LineOp, LineOperand};
 use crate::pattern::{Pattern, PatternPart};
 use crate::regex::{self, AnyOf, Needle, RequiredNeedles};
+use crate::stage::IpPattern;
 
 /// A line filter as a search.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -52,7 +53,10 @@ pub fn line_search(filter: &LineFilter) -> LineSearch {
 }
 
 fn operand_search(op: LineOp, operand: &LineOperand) -> (RequiredNeedles, bool) {
-    let LineOperand::Text(text) = operand else { return (RequiredNeedles::default(), false) };
+    let text = match operand {
+        LineOperand::Text(text) => text,
+        LineOperand::Ip(pattern) => return (ip_needles(pattern), false),
+    };
     match op {
         LineOp::Contains | LineOp::NotContains => (RequiredNeedles::any_of(&[text.as_bytes()]), true),
         LineOp::Regex | LineOp::NotRegex => {
@@ -61,6 +65,12 @@ fn operand_search(op: LineOp, operand: &LineOperand) -> (RequiredNeedles, bool) 
         }
         LineOp::Pattern | LineOp::NotPattern => (pattern_needles(text.as_bytes()), false),
     }
+}
+
+/// `10.1.` for `ip("10.1.0.0/16")`.
+pub(super) fn ip_needles(pattern: &str) -> RequiredNeedles {
+    let prefix = IpPattern::parse(pattern).map(|pattern| pattern.text_prefix()).unwrap_or_default();
+    RequiredNeedles::any_of(&[prefix.as_bytes()])
 }
 
 /// The literals of a pattern filter: `a ` and ` b` for `|> "a <_> b"`.
@@ -99,7 +109,7 @@ mod tests {
             (r#"|~ "^a""#, "a", false, false),
             (r#"|~ "\\d""#, "", false, false),
             (r#"|> "a <_> b""#, "a / b", false, false),
-            (r#"|= ip("1.1.1.1")"#, "", false, false),
+            (r#"|= ip("1.1.1.1")"#, "1.1.1.1", false, false),
         ] {
             let log = parse_log(&format!("{{a=\"1\"}} {filter}")).expect(filter);
             let [Stage::LineFilter(written)] = log.pipeline.as_slice() else { panic!("{filter}") };

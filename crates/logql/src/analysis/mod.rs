@@ -19,6 +19,6 @@ pub use clock::reads_clock;
 pub use counted::countable;
 pub use line_search::{FOLD_VARIANTS, LineSearch, ascii_needles, line_search};
 pub use needles::{FilterNeedles, LabelNeedle, NeedleKind, NoNeedle, filter_needles, pipeline_needles};
-pub use scan::{LabelNeed, Reach, Scan, range_scan, reach, scans};
-pub(crate) use scan::{labels_read, pushed_grouping, range_aggregations, sample_grouping};
+pub use scan::{LabelNeed, Reach, Scan, labels_read, range_scan, reach, scans};
+pub(crate) use scan::{pushed_grouping, range_aggregations, sample_grouping};
 pub use split::{Merge, SplitQuery, Subquery, split_metric};

@@ -4,15 +4,17 @@
 //! |= "refused"               the line contains refused
 //! | trace_id="4bf9"          the stream or the metadata has trace_id=4bf9
 //! | json | user="ann"        the stream or the metadata has user=ann, or the line has the value ann
+//! | json | msg=~".*disk.*"   the same for a value that contains disk
 //! ```
 
 use std::collections::BTreeSet;
 
 use larch_types::{MatchOp, Matcher, ORIGINAL_TENANT_LABEL};
 
-use crate::analysis::line_search::pattern_needles;
+use crate::analysis::line_search::{ip_needles, pattern_needles};
 use crate::ast::{LabelFilter, LineFilter, LineOp, LineOperand, Stage};
-use crate::regex::{self, RequiredNeedles};
+use crate::compile::single_label;
+use crate::regex::{self, Needle, RequiredNeedles};
 
 /// Each value costs lookups in every segment and a search in every chunk that is read. Links between dashboards
 /// name a few values.
@@ -21,6 +23,9 @@ const MAX_VALUES: usize = 16;
 /// Limit for the name and the value or regex of a condition. Each needle of `a=~"(0|1|2)text"` has a copy of the name and
 /// of the text. Sixteen SHA-256 hashes need half of this.
 const MAX_CONDITION_BYTES: usize = 2 << 10;
+
+/// Shorter parts of values are in nearly every chunk.
+const MIN_PART_BYTES: usize = 4;
 
 /// Further conditions on labels rule out few rows more.
 const MAX_GROUPS: usize = 4;
@@ -36,6 +41,8 @@ pub struct LabelNeedle {
     pub may_be_capture: bool,
     /// `json` or `logfmt` may decode the value from a field of the line. The value then has no backslash.
     pub may_be_field: bool,
+    /// The label must only contain the value, in any case of its ASCII letters.
+    pub is_part: bool,
 }
 
 /// The needles of one filter.
@@ -60,7 +67,7 @@ pub enum NoNeedle {
     Negated,
     #[error("it requires no fixed text; add a filter such as |= \"text\"")]
     NoLiteral,
-    #[error("only = with a value, or =~ with a list of values, can be looked up")]
+    #[error("only = with a value, or =~ with a fixed text, can be looked up")]
     NoValue,
     #[error("it accepts more than {} values; split the query", MAX_VALUES)]
     ManyValues,
@@ -83,6 +90,8 @@ struct EarlierStages<'a> {
     has_fields: bool,
     /// The stage that has changed the line.
     line_rewriter: Option<&'static str>,
+    /// The label whose stored value the line has become.
+    line_label: Option<String>,
     /// The stage after which labels can have values that the stored row does not have.
     label_rewriter: Option<&'static str>,
     /// Labels that `label_format` has set.
@@ -102,23 +111,24 @@ pub fn filter_needles(pipeline: &[Stage]) -> Vec<FilterNeedles<'_>> {
     let mut earlier = EarlierStages::default();
     let mut groups_left = MAX_GROUPS;
     for stage in pipeline {
-        let needles = match stage {
+        let mut needles = match stage {
             Stage::LineFilter(filter) if filter.keeps_all() => continue,
-            Stage::LineFilter(filter) => of_line_filter(filter, &earlier).map(NeedleKind::Line),
-            Stage::LabelFilter(filter) => match of_label_filter(filter, &earlier) {
-                Ok(_) if groups_left == 0 => Err(NoNeedle::ManyFilters),
-                Ok(mut groups) => {
-                    groups.truncate(groups_left);
-                    groups_left -= groups.len();
-                    Ok(NeedleKind::Labels(groups))
-                }
-                Err(reason) => Err(reason),
-            },
+            Stage::LineFilter(filter) => of_line_filter(filter, &earlier),
+            Stage::LabelFilter(filter) => of_label_filter(filter, &earlier).map(NeedleKind::Labels),
             _ => {
                 earlier.add(stage);
                 continue;
             }
         };
+        match &mut needles {
+            Ok(NeedleKind::Labels(_)) if groups_left == 0 => needles = Err(NoNeedle::ManyFilters),
+            Ok(NeedleKind::Labels(groups)) => {
+                groups.sort_by_key(|group| group.iter().any(|needle| needle.is_part));
+                groups.truncate(groups_left);
+                groups_left -= groups.len();
+            }
+            _ => {}
+        }
         all.push(FilterNeedles { filter: stage, needles });
     }
     all
@@ -150,35 +160,79 @@ impl<'a> EarlierStages<'a> {
                 self.label_rewriter = self.label_rewriter.or(self.line_rewriter);
             }
             Stage::Unpack => {
+                self.line_label = None;
                 self.line_rewriter = Some("unpack");
                 self.label_rewriter = Some("unpack");
             }
-            Stage::LineFormat(_) => self.line_rewriter = Some("line_format"),
-            Stage::Decolorize => self.line_rewriter = Some("decolorize"),
+            Stage::LineFormat(template) => {
+                self.line_label = single_label(template).filter(|name| self.check_stored(name).is_ok());
+                self.line_rewriter = Some("line_format");
+            }
+            Stage::Decolorize => {
+                self.line_label = None;
+                self.line_rewriter = Some("decolorize");
+            }
             Stage::LabelFormat(formats) => {
                 self.formatted.extend(formats.iter().map(|format| format.label.as_str()));
             }
             Stage::LineFilter(_) | Stage::LabelFilter(_) | Stage::Drop(_) | Stage::Keep(_) => {}
         }
     }
+
+    /// Fails unless the label can only have a value of the stored row.
+    fn check_stored(&self, name: &str) -> Result<(), NoNeedle> {
+        // Errors, tenants and detected levels are neither stored labels nor metadata.
+        if name.starts_with("__") || name == ORIGINAL_TENANT_LABEL || name.starts_with("detected_level") {
+            return Err(NoNeedle::Computed);
+        }
+        if let Some(stage) = self.label_rewriter {
+            return Err(NoNeedle::Rewritten(stage));
+        }
+        if self.formatted.contains(name) { Err(NoNeedle::Rewritten("label_format")) } else { Ok(()) }
+    }
+
+    /// The needles of a label that must have these literals: those of the group with the longest ones.
+    fn parts(&self, name: &str, required: &RequiredNeedles) -> Option<Vec<LabelNeedle>> {
+        let part_of = |needle: &Needle| {
+            // Parsers keep some backslashes and decode others. They make U+FFFD from invalid bytes.
+            let parts = str::from_utf8(&needle.bytes).ok()?.split(['\\', char::REPLACEMENT_CHARACTER]);
+            let value = parts.max_by_key(|part| part.len())?.to_owned();
+            let is_useful =
+                value.trim().len() >= MIN_PART_BYTES && name.len() + value.len() <= MAX_CONDITION_BYTES;
+            is_useful.then(|| LabelNeedle {
+                name: name.to_owned(),
+                value,
+                may_be_capture: self.has_captures,
+                may_be_field: self.has_fields,
+                is_part: true,
+            })
+        };
+        let few = required.0.iter().filter(|any| any.0.len() <= MAX_VALUES);
+        let groups = few.filter_map(|any| any.0.iter().map(part_of).collect()).collect();
+        Some(rarest(groups)).filter(|group| !group.is_empty())
+    }
 }
 
-fn of_line_filter(filter: &LineFilter, earlier: &EarlierStages<'_>) -> Result<RequiredNeedles, NoNeedle> {
+fn of_line_filter(filter: &LineFilter, earlier: &EarlierStages<'_>) -> Result<NeedleKind, NoNeedle> {
     if filter.op.is_negative() {
         return Err(NoNeedle::Negated);
-    }
-    if let Some(stage) = earlier.line_rewriter {
-        return Err(NoNeedle::Rewritten(stage));
     }
     let required = match filter.operands.as_slice() {
         [only] => of_operand(filter.op, only),
         several => RequiredNeedles::either(several.iter().map(|operand| of_operand(filter.op, operand))),
     };
-    if required.0.is_empty() { Err(NoNeedle::NoLiteral) } else { Ok(required) }
+    if let Some(stage) = earlier.line_rewriter {
+        let parts = earlier.line_label.as_ref().and_then(|name| earlier.parts(name, &required));
+        return parts.map(|parts| NeedleKind::Labels(vec![parts])).ok_or(NoNeedle::Rewritten(stage));
+    }
+    if required.0.is_empty() { Err(NoNeedle::NoLiteral) } else { Ok(NeedleKind::Line(required)) }
 }
 
 fn of_operand(op: LineOp, operand: &LineOperand) -> RequiredNeedles {
-    let LineOperand::Text(text) = operand else { return RequiredNeedles::default() };
+    let text = match operand {
+        LineOperand::Text(text) => text,
+        LineOperand::Ip(pattern) => return ip_needles(pattern),
+    };
     match op {
         LineOp::Contains => RequiredNeedles::any_of(&[text.as_bytes()]),
         LineOp::Regex => text.as_str().and_then(|regex| regex::required(regex).ok()).unwrap_or_default(),
@@ -229,7 +283,14 @@ fn of_matcher(matcher: &Matcher, earlier: &EarlierStages<'_>) -> Result<Vec<Labe
         MatchOp::NotEqual | MatchOp::NotRegex => return Err(NoNeedle::Negated),
         _ if name.len() + matcher.value.len() > MAX_CONDITION_BYTES => return Err(NoNeedle::Long),
         MatchOp::Equal => vec![matcher.value.clone()],
-        MatchOp::Regex => regex::literals(&matcher.value).ok_or(NoNeedle::NoValue)?,
+        MatchOp::Regex => match regex::literals(&matcher.value) {
+            Some(values) => values,
+            None => {
+                let required = regex::required(&matcher.value).unwrap_or_default();
+                let parts = earlier.parts(name, &required).ok_or(NoNeedle::NoValue)?;
+                return earlier.check_stored(name).map(|()| parts);
+            }
+        },
     };
     // A missing label has the empty value.
     if values.is_empty() || values.iter().any(String::is_empty) {
@@ -238,16 +299,7 @@ fn of_matcher(matcher: &Matcher, earlier: &EarlierStages<'_>) -> Result<Vec<Labe
     if values.len() > MAX_VALUES {
         return Err(NoNeedle::ManyValues);
     }
-    // Errors, tenants and detected levels are neither stored labels nor metadata.
-    if name.starts_with("__") || name == ORIGINAL_TENANT_LABEL || name.starts_with("detected_level") {
-        return Err(NoNeedle::Computed);
-    }
-    if let Some(stage) = earlier.label_rewriter {
-        return Err(NoNeedle::Rewritten(stage));
-    }
-    if earlier.formatted.contains(name) {
-        return Err(NoNeedle::Rewritten("label_format"));
-    }
+    earlier.check_stored(name)?;
     let may_be_capture = earlier.has_captures;
     let may_be_field = earlier.has_fields;
     let mut needles = Vec::with_capacity(values.len());
@@ -258,7 +310,13 @@ fn of_matcher(matcher: &Matcher, earlier: &EarlierStages<'_>) -> Result<Vec<Labe
         if ((may_be_capture || may_be_field) && is_replaced) || (may_be_field && value.contains('\\')) {
             return Err(NoNeedle::Encoded);
         }
-        needles.push(LabelNeedle { name: name.to_owned(), value, may_be_capture, may_be_field });
+        needles.push(LabelNeedle {
+            name: name.to_owned(),
+            value,
+            may_be_capture,
+            may_be_field,
+            is_part: false,
+        });
     }
     Ok(needles)
 }
@@ -274,7 +332,12 @@ mod tests {
         let show = |needle: &LabelNeedle| {
             let capture = if needle.may_be_capture { "+capture" } else { "" };
             let field = if needle.may_be_field { "+field" } else { "" };
-            format!("{}={}{capture}{field}", needle.name, needle.value)
+            format!(
+                "{}{}{}{capture}{field}",
+                needle.name,
+                if needle.is_part { "~" } else { "=" },
+                needle.value
+            )
         };
         match filter_needles(&log.pipeline).pop().unwrap().needles {
             Ok(NeedleKind::Line(_)) => "line".to_owned(),
@@ -307,6 +370,12 @@ mod tests {
             (r#"| a=~"xx|""#, "NoValue"),
             (r#"| a=~"xx.*""#, "NoValue"),
             (r#"| a=~"(?i)xx""#, "NoValue"),
+            (r#"| json | a=~`(?i).*\\TOOL\.exe$`"#, "a~tool.exe+field"),
+            (r#"| a=~".*(disk|floppy) full""#, "a~ full"),
+            (r#"| json | line_format "{{.a}}" | json |= "disk""#, "a~disk+field"),
+            (r#"| label_format a=b | line_format "{{.a}}" |= "disk""#, r#"Rewritten("line_format")"#),
+            (r#"| line_format "{{.a}}" | decolorize |= "disk""#, r#"Rewritten("decolorize")"#),
+            (r#"|= ip("10.1.2.0/24")"#, "line"),
             (r#"| a="""#, "NoValue"),
             (r#"| detected_level="error""#, "Computed"),
             (r#"| json | __error__="JSONParserErr""#, "Computed"),

@@ -188,7 +188,7 @@ impl LabelUsage {
 }
 
 /// The labels whose values these stages read.
-pub(crate) fn labels_read(stages: &[&Stage]) -> LabelNeed {
+pub fn labels_read(stages: &[&Stage]) -> LabelNeed {
     let named = labels_named(stages.iter().copied(), None);
     if named.may_be_any { LabelNeed::All } else { LabelNeed::Only(named.labels) }
 }

@@ -36,10 +36,14 @@ pub struct LineFilter {
 }
 
 impl LineFilter {
-    /// Whether this is `|= ""`, which Grafana's query builder adds to every query.
+    /// Whether every line passes. Dashboards with an empty search box send `|= ""`, `|~ "(?i)"` or `|~ ".*"`.
     pub fn keeps_all(&self) -> bool {
-        self.op == LineOp::Contains
-            && matches!(&self.operands[..], [LineOperand::Text(text)] if text.as_bytes().is_empty())
+        let [LineOperand::Text(text)] = &self.operands[..] else { return false };
+        match self.op {
+            LineOp::Contains => text.as_bytes().is_empty(),
+            LineOp::Regex => text.as_str().is_some_and(crate::regex::is_always_found),
+            _ => false,
+        }
     }
 }
 

@@ -66,7 +66,7 @@ impl LabelSet {
 
     /// The labels of the group of a series. `by` keeps empty values apart from absent labels. `without` drops
     /// them.
-    pub(crate) fn group(&self, grouping: &Grouping) -> Self {
+    pub fn group(&self, grouping: &Grouping) -> Self {
         let is_named = |label: &Label| grouping.labels.iter().any(|name| **name == *label.name);
         if grouping.without {
             self.only(|label| !is_named(label) && *label.name != *"__name__" && !label.value.is_empty())

@@ -23,7 +23,7 @@ pub use labels::LabelSet;
 pub use limits::EvalLimits;
 pub use live::LivePipeline;
 pub use logs::{LogEvaluation, LogParams};
-pub use metric::{MetricEvaluation, MetricProgram, RangeQuery, Sampler, SeriesLabels};
+pub use metric::{MetricEvaluation, MetricProgram, RangeQuery, Sampler, SeriesLabels, Summary};
 pub use range::{Point, Window as SampleWindow, evaluate as evaluate_window, quantile_of};
 pub use result::{EntryLabels, LogRow, MetricAnswer, OrderedRow, Origin, Sample, Series};
 pub use row::{Identity, InputRow};

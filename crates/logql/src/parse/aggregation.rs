@@ -1,13 +1,18 @@
 //! Parses `sum by (app) (...)`, `rate(...)`, `label_replace(...)` and `vector(1)`.
 
 use super::Parser;
+use larch_types::{MatchOp, Matcher};
+
 use crate::ast::{
-    Grouping, LabelReplace, LogRange, MetricExpr, RangeAggregation, RangeOp, VectorAggregation, VectorOp,
+    Grouping, LabelFilter, LabelReplace, LogRange, MetricExpr, RangeAggregation, RangeOp, Stage,
+    VectorAggregation, VectorOp,
 };
 use crate::compile;
 use crate::error::{ParseError, SemanticError};
 use crate::float;
 use crate::lex::{Keyword, Symbol, TokenKind};
+
+pub(super) const COUNT_DISTINCT: &str = "approx_count_distinct";
 
 impl Parser<'_> {
     pub(super) fn range_aggregation(&mut self, op: RangeOp) -> Result<MetricExpr, ParseError> {
@@ -32,6 +37,40 @@ impl Parser<'_> {
                 Ok(MEANINGLESS)
             }
         }
+    }
+
+    /// Parses `approx_count_distinct(user, {a="b"} | json [1h]) by (app)`. The exact count is a valid approximate one, so it
+    /// becomes `count by (app) (sum by (app, user) (count_over_time({a="b"} | json | user!="" [1h])))`.
+    pub(super) fn count_distinct(&mut self) -> Result<MetricExpr, ParseError> {
+        let start = self.advance().start;
+        self.expect_symbol(Symbol::OpenParen, "(")?;
+        let name = self.expect_name("IDENTIFIER")?;
+        self.expect_symbol(Symbol::Comma, ",")?;
+        let mut range = self.log_range("{ or (")?;
+        self.expect_symbol(Symbol::CloseParen, ")")?;
+        let grouping = self.grouping()?;
+        if range.unwrap.is_some()
+            || grouping.as_ref().is_some_and(|by| by.without || by.labels.contains(&name))
+        {
+            self.defer(start, SemanticError::CountDistinct);
+            return Ok(MEANINGLESS);
+        }
+        let has_value = Matcher { name: name.clone(), op: MatchOp::NotEqual, value: String::new() };
+        range.log.pipeline.push(Stage::LabelFilter(LabelFilter::Text(has_value)));
+        let op = RangeOp::CountOverTime;
+        let rows =
+            MetricExpr::Range(Box::new(RangeAggregation { op, quantile: None, range, grouping: None }));
+        let aggregate = |op, grouping, expr| {
+            MetricExpr::Vector(Box::new(VectorAggregation { op, count: None, grouping, expr }))
+        };
+        let Some(by) = grouping else {
+            // Series that differ only in an empty label are one.
+            let series = aggregate(VectorOp::Sum, Grouping { without: true, labels: Vec::new() }, rows);
+            return Ok(aggregate(VectorOp::Count, Grouping { without: true, labels: vec![name] }, series));
+        };
+        let mut with_name = by.clone();
+        with_name.labels.push(name);
+        Ok(aggregate(VectorOp::Count, by, aggregate(VectorOp::Sum, with_name, rows)))
     }
 
     pub(super) fn vector_aggregation(&mut self, op: VectorOp) -> Result<MetricExpr, ParseError> {

@@ -13,6 +13,7 @@ use super::pipeline::Place;
 use crate::ast::{BinaryExpr, BinaryOp, Expr, Group, LogExpr, MAX_DEPTH, MetricExpr, Side, VectorMatching};
 use crate::error::{ParseError, SemanticError};
 use crate::lex::{Keyword, Symbol, TokenKind};
+use crate::parse::aggregation::COUNT_DISTINCT;
 
 pub(super) struct Operand {
     pub(super) expr: Expr,
@@ -40,6 +41,9 @@ struct Operator {
     return_bool: bool,
     matching: Option<VectorMatching>,
 }
+
+const NO_HISTOGRAMS: &str = "syntax error: unexpected IDENTIFIER; LogQL has no histogram_quantile: use \
+                             quantile_over_time(0.95, {…} | unwrap LABEL [5m]) by (…)";
 
 impl Parser<'_> {
     pub(super) fn expression(&mut self) -> Result<Operand, ParseError> {
@@ -99,6 +103,12 @@ impl Parser<'_> {
             TokenKind::VectorOp(op) => self.vector_aggregation(op)?,
             TokenKind::LabelReplace => self.label_replace()?,
             TokenKind::Vector => self.vector_of()?,
+            TokenKind::Identifier(name) if name.eq_ignore_ascii_case(COUNT_DISTINCT) => {
+                self.count_distinct()?
+            }
+            TokenKind::Identifier("histogram_quantile") => {
+                return Err(self.error_here(NO_HISTOGRAMS.to_owned()));
+            }
             _ => return Err(self.unexpected("")),
         };
         Ok(Operand { expr: Expr::Metric(metric), start })
@@ -170,7 +180,7 @@ impl Parser<'_> {
             Ok((left, right)) => {
                 self.operators += 1;
                 if self.operators > MAX_DEPTH {
-                    return Err(self.too_much(format!("query has more than {MAX_DEPTH} binary operators")));
+                    return Err(self.error_here(format!("query has more than {MAX_DEPTH} binary operators")));
                 }
                 MetricExpr::Binary(Box::new(BinaryExpr { op, return_bool, matching, left, right }))
             }

@@ -99,7 +99,7 @@ impl Parser<'_> {
         };
         let depth = 1 + left_depth.max(right_depth);
         if depth > MAX_DEPTH {
-            return Err(self.too_much(format!("label filter is more than {MAX_DEPTH} conditions deep")));
+            return Err(self.error_here(format!("label filter is more than {MAX_DEPTH} conditions deep")));
         }
         let left = Box::new(left);
         let right = Box::new(right);

@@ -209,8 +209,8 @@ impl<'a> Parser<'a> {
         ParseError::at(self.query, self.token.start, self.token.kind.has_line(), reason)
     }
 
-    /// The error for a query that exceeds a limit of the parser.
-    fn too_much(&self, reason: String) -> ParseError {
+    /// An error at the next token.
+    fn error_here(&self, reason: String) -> ParseError {
         ParseError::at(self.query, self.token.start, true, reason)
     }
 
@@ -231,7 +231,7 @@ impl<'a> Parser<'a> {
     /// Calls a function that may recurse, and limits the depth.
     fn nested<T>(&mut self, parse: impl FnOnce(&mut Self) -> Result<T, ParseError>) -> Result<T, ParseError> {
         if self.nesting == MAX_NESTING {
-            return Err(self.too_much(format!("query is nested more than {MAX_NESTING} levels deep")));
+            return Err(self.error_here(format!("query is nested more than {MAX_NESTING} levels deep")));
         }
         self.nesting += 1;
         let parsed = parse(self);

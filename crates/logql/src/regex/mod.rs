@@ -31,10 +31,10 @@ pub use error::{RegexError, RegexFault};
 pub use matcher::LabelMatcher;
 pub use required::{AnyOf, Needle, RequiredNeedles};
 pub(crate) use size::MAX_SIZE;
-pub use syntax::translate_regex;
 pub(crate) use syntax::{
-    ascii_alternatives, check, group_names, literals, matches_empty, required, required_whole, size,
+    ascii_alternatives, check, group_names, is_always_found, literals, matches_empty, required_whole, size,
 };
+pub use syntax::{required, translate_regex};
 
 #[cfg(test)]
 mod differential;

@@ -31,7 +31,7 @@ pub(crate) fn group_names(pattern: &str) -> Result<Vec<Option<Box<str>>>, RegexE
 }
 
 /// Literals that are in every text in which the regex matches.
-pub(crate) fn required(pattern: &str) -> Result<RequiredNeedles, RegexError> {
+pub fn required(pattern: &str) -> Result<RequiredNeedles, RegexError> {
     Ok(RequiredNeedles::of(&parse(pattern, false)?.ast))
 }
 
@@ -39,7 +39,7 @@ pub(crate) fn required(pattern: &str) -> Result<RequiredNeedles, RegexError> {
 pub(crate) fn required_whole(pattern: &str) -> Result<(RequiredNeedles, bool), RegexError> {
     let ast = parse(pattern, false)?.ast;
     let required = RequiredNeedles::of(&ast);
-    let is_whole = match ast.bare() {
+    let is_whole = match searched(&ast) {
         Ast::Alternate(branches) => branches.iter().all(is_one_needle) && !required.0.is_empty(),
         ast => is_one_needle(ast),
     };
@@ -56,7 +56,7 @@ pub(crate) fn ascii_alternatives(pattern: &str) -> Option<Vec<Needle>> {
         }
         _ => None,
     };
-    match ast.bare() {
+    match searched(&ast) {
         Ast::Alternate(branches) => branches.iter().map(needle_of).collect(),
         ast => needle_of(ast).map(|needle| vec![needle]),
     }
@@ -71,6 +71,16 @@ pub(crate) fn literals(pattern: &str) -> Option<Vec<String>> {
     shape.literals.into_iter().map(|literal| String::from_utf8(literal).ok()).collect()
 }
 
+/// Removes `.*` from both ends. That changes nothing for a search.
+fn searched(ast: &Ast) -> &Ast {
+    let Ast::Concat(parts) = ast.bare() else { return ast.bare() };
+    let mut others = parts.iter().filter(|part| part.dot_star().is_none());
+    match (others.next(), others.next()) {
+        (Some(only), None) => only.bare(),
+        _ => ast.bare(),
+    }
+}
+
 /// Whether the regex is a literal that can be searched for as a whole.
 fn is_one_needle(ast: &Ast) -> bool {
     let Ast::Literal(literal) = ast.bare() else { return false };
@@ -83,6 +93,13 @@ fn is_one_needle(ast: &Ast) -> bool {
 /// Whether the regex matches the empty text.
 pub(crate) fn matches_empty(pattern: &str) -> Result<bool, RegexError> {
     Ok(takes_empty(&parse(pattern, false)?.ast))
+}
+
+/// Whether a search finds the regex in every text. Planning asks this often, so long regexes are not examined.
+pub(crate) fn is_always_found(pattern: &str) -> bool {
+    const MAX_BYTES: usize = 64;
+    let is_found = |ast: &Ast| takes_empty(ast) && !ast.any(|node| matches!(node, Ast::Assertion(_)));
+    pattern.len() <= MAX_BYTES && parse(pattern, false).is_ok_and(|parsed| is_found(&parsed.ast))
 }
 
 /// The size of a regex, or `None` if it is invalid. `has_groups` says whether the groups are needed.

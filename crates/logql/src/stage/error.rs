@@ -7,7 +7,7 @@ use crate::pattern::InvalidPattern;
 use crate::regex::RegexError;
 
 /// The value of the label `__error__`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum ErrorName {
     Json,
     Logfmt,
@@ -17,6 +17,9 @@ pub enum ErrorName {
 }
 
 impl ErrorName {
+    pub const ALL: [Self; 5] =
+        [Self::Json, Self::Logfmt, Self::SampleExtraction, Self::LabelFilter, Self::TemplateFormat];
+
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Json => "JSONParserErr",

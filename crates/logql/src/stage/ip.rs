@@ -17,6 +17,16 @@ impl IpPattern {
         parse_pattern(text).ok_or_else(|| StageError::IpPattern(text.to_owned()))
     }
 
+    /// The text with which all its addresses start. Empty for v6, where an address has many spellings.
+    pub(crate) fn text_prefix(&self) -> String {
+        let (IpAddr::V4(first), IpAddr::V4(last)) = (self.first, self.last) else { return String::new() };
+        if first == last {
+            return first.to_string();
+        }
+        let common = first.octets().into_iter().zip(last.octets()).take_while(|(one, other)| one == other);
+        common.map(|(octet, _)| format!("{octet}.")).collect()
+    }
+
     fn contains(&self, address: IpAddr) -> bool {
         // An address of the other family never matches.
         self.first <= address && address <= self.last && address.is_ipv4() == self.first.is_ipv4()
@@ -27,7 +37,14 @@ impl IpPattern {
     /// contains one, `10.0.0.1.` does not.
     pub fn is_in(&self, text: &[u8]) -> bool {
         let mut at = 0;
+        // A candidate has a dot or a colon among its first five bytes.
+        let mut mark = 0;
         while at < text.len() {
+            if mark <= at {
+                let Some(distance) = memchr::memchr2(b'.', b':', &text[at..]) else { return false };
+                mark = at + distance + 1;
+                at += distance.saturating_sub(4);
+            }
             let rest = &text[at..];
             let len = if looks_like_v4(rest) {
                 run(rest, |b| b.is_ascii_digit() || b == b'.')

@@ -104,17 +104,17 @@ impl LabelFilter {
     }
 
     /// The result of a single comparison for a value. `None` if the value cannot be parsed.
-    pub(crate) fn test(&self, value: &[u8]) -> Option<bool> {
+    pub fn test(&self, value: &[u8]) -> Option<bool> {
         match &self.0 {
             Condition::Text { test, .. } => Some(test.holds(value)),
             Condition::Quantity { comparison, with, .. } => compare(value, *comparison, *with).ok(),
-            Condition::Ip { pattern, .. } => Some(pattern.is_in(value)),
+            Condition::Ip { pattern, negated, .. } => Some(pattern.is_in(value) != *negated),
             Condition::And(_) | Condition::Or(_) => None,
         }
     }
 
     /// Whether `test` only compares the whole value with texts or a number.
-    pub(crate) fn is_comparison(&self) -> bool {
+    pub fn is_comparison(&self) -> bool {
         match &self.0 {
             Condition::Text { test: TextTest::Regex { regex, .. }, .. } => regex.is_comparison(),
             Condition::Text { .. } | Condition::Quantity { with: Quantity::Number(_), .. } => true,
@@ -124,7 +124,7 @@ impl LabelFilter {
 
     /// Like `test`, for a decimal number. `None` if its text is needed.
     #[inline]
-    pub(crate) fn test_number(&self, value: f64) -> Option<bool> {
+    pub fn test_number(&self, value: f64) -> Option<bool> {
         match &self.0 {
             Condition::Quantity { comparison, with: Quantity::Number(with), .. } => {
                 Some(comparison.holds(&value, with))

@@ -23,6 +23,11 @@ impl LineFormat {
         Ok(Self { template, field })
     }
 
+    /// The label, if the line becomes its value.
+    pub fn single_label(&self) -> Option<&str> {
+        self.field.as_deref()
+    }
+
     /// If the template fails, the line stays as it is and the row gets an error.
     pub fn run(&self, row: &mut Row<'_>) {
         let timestamp = row.timestamp().nanos();

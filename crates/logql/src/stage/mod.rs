@@ -22,6 +22,7 @@ mod logfmt;
 mod logfmt_keys;
 mod logfmt_reader;
 mod name;
+mod partial;
 mod path;
 mod pattern;
 mod pipeline;
@@ -44,25 +45,25 @@ pub use json_paths::JsonPaths;
 pub use keep::KeepLabels;
 pub use label_filter::{LabelFilter, Quantity};
 pub use label_format::LabelFormat;
-pub use labels::{Category, LabelRef, RowLabels};
+pub use labels::{Category, LabelRef, LabelState, RowLabels};
 pub use line_filter::LineFilter;
 pub use line_format::LineFormat;
 pub use logfmt::{Logfmt, LogfmtFlags};
 pub use logfmt_keys::LogfmtKeys;
 pub use logfmt_reader::for_each_logfmt_pair;
+pub use partial::PartialRow;
 pub use path::JsonPath;
 pub use pattern::Pattern;
 pub use pipeline::{CompiledStage, Pipeline};
 pub use regexp::Regexp;
 pub use row::Row;
 pub use scan::{JsonFault, Members, Value as JsonValue, ValueKind};
-pub use text::unescape_json;
+pub use text::{push_readable, push_unescaped, unescape_json};
 pub use unpack::Unpack;
-pub use unwrap::Unwrap;
+pub use unwrap::{ConversionError, Unwrap};
 
 pub(crate) use logfmt_reader::LogfmtReader;
 pub(crate) use regexp::labels_of;
-pub(crate) use text::{push_readable, push_unescaped};
 
 #[cfg(test)]
 mod tests;

@@ -21,12 +21,12 @@ impl JsonPath {
     }
 
     /// Member names, and indexes in brackets.
-    pub(crate) fn names(&self) -> &[Box<[u8]>] {
+    pub fn names(&self) -> &[Box<[u8]>] {
         &self.parts
     }
 
     /// Whether the path leads into an array.
-    pub(crate) fn has_index(&self) -> bool {
+    pub fn has_index(&self) -> bool {
         self.parts.iter().any(|part| part.starts_with(b"["))
     }
 }

@@ -7,7 +7,7 @@ use larch_template::decode_rune;
 const REPLACEMENT: &[u8] = "\u{fffd}".as_bytes();
 
 /// Appends a value. Bytes that are not UTF-8 and U+FFFD become a blank each.
-pub(crate) fn push_readable(out: &mut Vec<u8>, value: &[u8]) {
+pub fn push_readable(out: &mut Vec<u8>, value: &[u8]) {
     if value.is_ascii()
         || (str::from_utf8(value).is_ok() && memchr::memmem::find(value, REPLACEMENT).is_none())
     {
@@ -26,13 +26,16 @@ pub(crate) fn push_readable(out: &mut Vec<u8>, value: &[u8]) {
 }
 
 /// Appends the value of a JSON string, given without its quotes. An invalid escape makes the value empty.
-pub(crate) fn push_unescaped(out: &mut Vec<u8>, inside: &[u8]) {
+pub fn push_unescaped(out: &mut Vec<u8>, inside: &[u8]) {
     if memchr::memchr(b'\\', inside).is_none() {
         push_readable(out, inside);
         return;
     }
-    let mut text = Vec::with_capacity(inside.len());
-    if unescape_json(&mut text, inside) {
+    let start = out.len();
+    if !unescape_json(out, inside) {
+        out.truncate(start);
+    } else if !out[start..].is_ascii() {
+        let text = out.split_off(start);
         push_readable(out, &text);
     }
 }

@@ -24,7 +24,7 @@ impl Unwrap {
     }
 
     /// Whether values are plain numbers, without a unit.
-    pub(crate) fn is_of_numbers(&self) -> bool {
+    pub fn is_of_numbers(&self) -> bool {
         self.conversion == Conversion::Number
     }
 
@@ -42,7 +42,7 @@ impl Unwrap {
     }
 
     /// Converts a value. An empty value gives no sample.
-    pub(crate) fn convert(&self, value: &[u8]) -> Result<Option<f64>, ConversionError> {
+    pub fn convert(&self, value: &[u8]) -> Result<Option<f64>, ConversionError> {
         if value.is_empty() {
             return Ok(None);
         }
@@ -68,7 +68,7 @@ impl Unwrap {
 
 /// An invalid value: the sample to use instead, and the error text.
 #[derive(Debug)]
-pub(crate) struct ConversionError {
+pub struct ConversionError {
     sample: f64,
     details: String,
 }

@@ -97,6 +97,7 @@ fn needles(random: &mut Random<'_>) -> Vec<NeedleGroup> {
         value: random.name(),
         may_be_capture: random.flag(),
         may_be_field: random.flag(),
+        is_part: random.flag(),
     };
     random.list(|random| match random.flag() {
         true => NeedleGroup::Line(random.list_of_one_or_more(needle)),

@@ -2,12 +2,14 @@
 
 use std::borrow::Cow;
 use std::ops::Range;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
 use bytes::Bytes;
 
 use crate::compress::{Decoder, Encoder, MAX_PAGE_BYTES};
 use crate::error::{Corrupt, ReadError, Section};
+use crate::format::{Column, LinePages};
 use crate::wire::{Cursor, put_varint};
 
 /// The values of all fields together may be split into this many columns. Real logs need a few thousand, and every query reads
@@ -30,15 +32,39 @@ pub(crate) struct PageBuffers<'e> {
     pub(super) columns_left: usize,
 }
 
-/// The pages of a column, with the head decompressed. `None` stands for a page that was not fetched.
+/// The pages of a column or a group, with the head decompressed.
 #[derive(Debug)]
 pub(crate) struct Pages {
     pub(crate) head: Vec<u8>,
-    narrow: Option<Bytes>,
+    narrow: Bytes,
+    /// `None` if it was not fetched.
     wide: Option<Bytes>,
     pub(super) section: Section,
+    group: u8,
+    pub(super) used: Arc<PageUse>,
+}
+
+/// What the reads of one chunk's lines have decoded, and what they have missed.
+#[derive(Debug, Default)]
+pub(crate) struct PageUse {
     /// Columns keep what they have decoded, so all blobs together are limited too.
     decoded_bytes: AtomicUsize,
+    missed: AtomicU64,
+}
+
+impl PageUse {
+    pub(crate) fn miss(&self, pages: LinePages, section: Section) -> ReadError {
+        self.missed.fetch_or(pages.0, Ordering::Relaxed);
+        ReadError::NotFetched(section)
+    }
+
+    pub(crate) fn missed(&self) -> LinePages {
+        LinePages(self.missed.load(Ordering::Relaxed))
+    }
+
+    pub(crate) fn decoded_bytes(&self) -> usize {
+        self.decoded_bytes.load(Ordering::Relaxed)
+    }
 }
 
 /// Location of a blob.
@@ -90,25 +116,32 @@ impl<'e> PageBuffers<'e> {
 }
 
 impl Pages {
-    pub(crate) const fn new(
-        head: Vec<u8>,
-        narrow: Option<Bytes>,
-        wide: Option<Bytes>,
-        section: Section,
-    ) -> Self {
-        Self { head, narrow, wide, section, decoded_bytes: AtomicUsize::new(0) }
+    pub(crate) fn new(head: Vec<u8>, narrow: Bytes, wide: Option<Bytes>, section: Section) -> Self {
+        Self { head, narrow, wide, section, group: 0, used: Arc::default() }
+    }
+
+    pub(super) fn in_group(self, group: u8, used: &Arc<PageUse>) -> Self {
+        Self { group, used: Arc::clone(used), ..self }
+    }
+
+    pub(super) fn miss(&self, page: Page, group: u8) -> ReadError {
+        let column = if page == Page::Wide { Column::Wide(group) } else { Column::Narrow(group) };
+        self.used.miss(LinePages::of(column), self.section)
+    }
+
+    pub(super) fn count_decoded(&self, bytes: usize) -> Result<(), Corrupt> {
+        self.check_size(self.used.decoded_bytes.fetch_add(bytes, Ordering::Relaxed) / 2)
     }
 
     pub(super) fn blob(&self, place: &Place, decoder: &mut Decoder) -> Result<Cow<'_, [u8]>, ReadError> {
         let page = match place.page {
             Page::Head => return Ok(Cow::Borrowed(self.inline(place))),
             Page::Narrow => &self.narrow,
-            Page::Wide => &self.wide,
+            Page::Wide => self.wide.as_ref().ok_or_else(|| self.miss(Page::Wide, self.group))?,
         };
-        let page = page.as_ref().ok_or(ReadError::NotFetched(self.section))?;
         let bytes = page.get(place.range.clone()).ok_or(self.corrupt("a blob extends past its page"))?;
         let blob = decoder.blob(&mut Cursor::new(bytes, self.section))?;
-        self.check_size(self.decoded_bytes.fetch_add(blob.len(), Ordering::Relaxed) / 2)?;
+        self.count_decoded(blob.len())?;
         Ok(blob)
     }
 

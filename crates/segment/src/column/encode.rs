@@ -4,7 +4,7 @@ use crate::column::blobs::PageBuffers;
 use crate::column::dictionary::{FEW_ENTRIES, find_distinct};
 use crate::column::stored::{DICTIONARY, HEX_IDS, NUMBERS, TEMPLATES, TEXT};
 use crate::column::{hex, number, templates, text};
-use crate::split::{self, Value};
+use crate::split::{self, SlotColumn, Value};
 use crate::wire::put_varint;
 
 /// Texts up to these sizes are in the head. Small columns compress better together, and a query that groups by a
@@ -37,17 +37,16 @@ pub(crate) fn put_column(values: &[Value<'_>], out: &mut PageBuffers<'_>) {
     put(values, ALL, out);
 }
 
-/// Writes the lines of a chunk. `on_text` receives texts that together have all words of the lines, and no others.
-pub(crate) fn put_lines(lines: &[Value<'_>], out: &mut PageBuffers<'_>, on_text: &mut dyn FnMut(&[u8])) {
-    let split = split::lines(lines, on_text);
-    out.head.push(TEMPLATES);
-    templates::put(&split, out);
-    for column in &split.columns {
-        let is_field = column.is_field;
-        let entries = put(&column.values, Choices { templates: is_field, ..ALL }, out);
-        if is_field {
-            entries.as_ref().unwrap_or(&column.values).iter().for_each(|value| on_text(value.text));
-        }
+/// Writes a column of the skeletons. `on_text` receives the values of a field, but not always its repeats.
+pub(super) fn put_below_skeletons(
+    column: &SlotColumn<'_>,
+    out: &mut PageBuffers<'_>,
+    on_text: &mut dyn FnMut(&[u8]),
+) {
+    let is_field = column.path.is_some();
+    let entries = put(&column.values, Choices { templates: is_field, ..ALL }, out);
+    if is_field {
+        entries.as_ref().unwrap_or(&column.values).iter().for_each(|value| on_text(value.text));
     }
 }
 

@@ -9,7 +9,8 @@ use memchr::memmem::Finder;
 use crate::column::align::{Aligner, Condition, Needle, TooCostly};
 use crate::column::blobs::Pages;
 use crate::column::byte_set::ByteSet;
-use crate::column::stored::{Codec, Picks, StoredColumn, times_below};
+use crate::column::lines::StoredLines;
+use crate::column::stored::{Codec, OpenColumn, Picks, in_pages, times_below};
 use crate::column::templates::Templates;
 use crate::compress::Decoder;
 use crate::error::ReadError;
@@ -27,10 +28,19 @@ enum SearchError {
 type Matches = Option<Vec<bool>>;
 
 struct Search<'a> {
-    pages: &'a Pages,
     decoder: &'a mut Decoder,
     ignores_case: bool,
     steps_left: usize,
+}
+
+/// Templates, and the columns below them.
+#[derive(Clone, Copy)]
+struct Below<'c> {
+    templates: &'c Templates,
+    pages: &'c Pages,
+    columns: &'c [OpenColumn<'c>],
+    /// Of the values that the templates make.
+    times: &'c [i64],
 }
 
 /// The conditions that templates have for the columns below them.
@@ -44,20 +54,21 @@ struct Tests<'n> {
 
 /// The rows whose line contains the text, ascending. `None` if the caller should search the rebuilt lines.
 pub(crate) fn rows_with(
-    lines: &StoredColumn,
+    lines: &StoredLines,
     substring: &Substring,
     times: &[i64],
     raw_bytes: usize,
-    pages: &Pages,
     decoder: &mut Decoder,
 ) -> Result<Option<Vec<u32>>, ReadError> {
-    let steps_left = raw_bytes.saturating_mul(STEPS_PER_BYTE);
-    let mut search = Search { pages, decoder, ignores_case: substring.ignores_case, steps_left };
     let needle = Needle { text: substring.finder.needle(), at_start: false, at_end: false };
-    let matches = match search.column(lines, needle, times) {
-        Ok(matches) => matches.unwrap_or_default(),
-        Err(SearchError::TooCostly) => return Ok(None),
-        Err(SearchError::Read(error)) => return Err(error),
+    if needle.text.is_empty() {
+        return Ok(Some((0..times.len() as u32).collect()));
+    }
+    let columns = lines.all_columns(decoder)?;
+    let below = Below { templates: &lines.skeletons, pages: &lines.pages, columns: &columns, times };
+    let Some(matches) = unless_costly(Search::new(substring, raw_bytes, decoder).templates(below, needle))?
+    else {
+        return Ok(None);
     };
     // Writes every row and keeps only the matching ones, because a branch would be mispredicted.
     let mut rows = vec![0; matches.len()];
@@ -70,10 +81,38 @@ pub(crate) fn rows_with(
     Ok(Some(rows))
 }
 
-impl Search<'_> {
+/// For each value: whether it contains the text. Empty if none does, and `None` if the caller should decode them.
+pub(crate) fn values_with(
+    column: OpenColumn<'_>,
+    substring: &Substring,
+    times: &[i64],
+    raw_bytes: usize,
+    decoder: &mut Decoder,
+) -> Result<Option<Vec<bool>>, ReadError> {
+    let needle = Needle { text: substring.finder.needle(), at_start: false, at_end: false };
+    unless_costly(Search::new(substring, raw_bytes, decoder).column(column, needle, times))
+}
+
+fn unless_costly(found: Result<Matches, SearchError>) -> Result<Option<Vec<bool>>, ReadError> {
+    match found {
+        Ok(matches) => Ok(Some(matches.unwrap_or_default())),
+        Err(SearchError::TooCostly) => Ok(None),
+        Err(SearchError::Read(error)) => Err(error),
+    }
+}
+
+impl<'a> Search<'a> {
+    const fn new(substring: &Substring, raw_bytes: usize, decoder: &'a mut Decoder) -> Self {
+        Self {
+            decoder,
+            ignores_case: substring.ignores_case,
+            steps_left: raw_bytes.saturating_mul(STEPS_PER_BYTE),
+        }
+    }
+
     fn column(
         &mut self,
-        column: &StoredColumn,
+        OpenColumn { column, pages }: OpenColumn<'_>,
         needle: Needle<'_>,
         times: &[i64],
     ) -> Result<Matches, SearchError> {
@@ -81,18 +120,28 @@ impl Search<'_> {
             return Ok(Some(vec![true; column.count]));
         }
         let matches: Vec<bool> = match &column.codec {
-            Codec::Templates(templates, columns) => return self.templates(templates, columns, needle, times),
+            Codec::Templates(templates, columns) => {
+                return self.templates(
+                    Below { templates, pages, columns: &in_pages(columns, pages), times },
+                    needle,
+                );
+            }
             Codec::Dictionary(codes, entries) => {
-                let Some(matches) = self.column(entries, needle, &[])? else { return Ok(None) };
+                let Some(matches) = self.column(OpenColumn { column: entries, pages }, needle, &[])? else {
+                    return Ok(None);
+                };
                 self.spend(column.count)?;
-                let codes = codes.decode(column.count, entries.count, self.pages, self.decoder)?;
+                let codes = codes.decode(column.count, entries.count, pages, self.decoder)?;
                 codes.iter().map(|code| matches[*code as usize]).collect()
             }
-            // Their values are their entries.
             Codec::Text(_) | Codec::Numbers(_) | Codec::HexIds(_) => {
-                let values = column.values(Picks { indexes: None, times }, self.pages, self.decoder)?;
+                let values = column.shared_values(Picks { indexes: None, times }, pages, self.decoder)?;
                 self.spend(values.entries.bytes.len())?;
-                self.texts(&values.entries, needle)
+                let matches = self.texts(&values.entries, needle);
+                match values.codes.filter(|_| matches.contains(&true)) {
+                    Some(codes) => codes.iter().map(|code| matches[*code as usize]).collect(),
+                    None => matches,
+                }
             }
         };
         Ok(matches.contains(&true).then_some(matches))
@@ -117,14 +166,9 @@ impl Search<'_> {
         texts.iter().map(is_match).collect()
     }
 
-    fn templates(
-        &mut self,
-        templates: &Templates,
-        columns: &[StoredColumn],
-        needle: Needle<'_>,
-        times: &[i64],
-    ) -> Result<Matches, SearchError> {
-        let ways = self.find_ways(templates, columns, needle)?;
+    fn templates(&mut self, below: Below<'_>, needle: Needle<'_>) -> Result<Matches, SearchError> {
+        let Below { templates, pages, .. } = below;
+        let ways = self.find_ways(below, needle)?;
         let mut tests = Tests::default();
         // By template: the tests of each way that is still possible.
         let mut possible: Vec<Vec<Vec<usize>>> = vec![Vec::new(); templates.len()];
@@ -133,7 +177,7 @@ impl Search<'_> {
             conditions.sort_by_key(|condition| std::cmp::Reverse(condition.needle.text.len()));
             let mut numbers = Vec::with_capacity(conditions.len());
             for condition in conditions {
-                let Some(number) = self.test(condition, templates, columns, times, &mut tests)? else {
+                let Some(number) = self.test(condition, below, &mut tests)? else {
                     continue 'ways;
                 };
                 numbers.push(number);
@@ -143,7 +187,7 @@ impl Search<'_> {
         if possible.iter().all(Vec::is_empty) {
             return Ok(None);
         }
-        let codes = templates.codes(self.pages, self.decoder)?;
+        let codes = templates.codes(pages, self.decoder)?;
         self.spend(codes.len() * (1 + tests.matches.len()))?;
         let by_value: Vec<Vec<bool>> = tests
             .matches
@@ -157,16 +201,15 @@ impl Search<'_> {
     /// Returns each way with its template.
     fn find_ways<'n>(
         &mut self,
-        templates: &Templates,
-        columns: &[StoredColumn],
+        Below { templates, pages, columns, .. }: Below<'_>,
         needle: Needle<'n>,
     ) -> Result<Vec<(usize, Vec<Condition<'n>>)>, TooCostly> {
         let fold = |bytes: ByteSet| if self.ignores_case { bytes.with_lower_case() } else { bytes };
-        let bytes: Vec<ByteSet> = columns.iter().map(|column| fold(column.bytes(self.pages))).collect();
+        let bytes: Vec<ByteSet> = columns.iter().map(|open| fold(open.column.bytes(open.pages))).collect();
         // Spares the alignments if no value can have the first byte.
         if let Some(first) = needle.text.first().filter(|byte| !byte.is_ascii_alphabetic())
             && !bytes.iter().any(|bytes| bytes.has(*first))
-            && !templates.iter(&self.pages.head).any(|template| template.text().contains(first))
+            && !templates.iter(&pages.head).any(|template| template.text().contains(first))
         {
             return Ok(Vec::new());
         }
@@ -174,7 +217,7 @@ impl Search<'_> {
         let mut lower = Vec::new();
         let mut ways = Vec::new();
         let mut aligner = Aligner::new(needle, self.ignores_case, &bytes, &mut self.steps_left);
-        for (number, template) in templates.iter(&self.pages.head).enumerate() {
+        for (number, template) in templates.iter(&pages.head).enumerate() {
             let mut has_needle = |text: &[u8]| {
                 if !self.ignores_case {
                     return finder.find(text).is_some();
@@ -201,18 +244,16 @@ impl Search<'_> {
     fn test<'n>(
         &mut self,
         condition: Condition<'n>,
-        templates: &Templates,
-        columns: &[StoredColumn],
-        times: &[i64],
+        Below { templates, pages, columns, times }: Below<'_>,
         tests: &mut Tests<'n>,
     ) -> Result<Option<usize>, SearchError> {
         if let Some(known) = tests.numbers.get(&condition) {
             return Ok(*known);
         }
-        let column = &columns[condition.column as usize];
-        let codes = if column.needs_times { templates.codes(self.pages, self.decoder)? } else { &[] };
+        let column = columns[condition.column as usize];
+        let codes = if column.column.needs_times { templates.codes(pages, self.decoder)? } else { &[] };
         self.spend(codes.len())?;
-        let times = times_below(templates, column, condition.column, codes, times);
+        let times = times_below(templates, column.column, condition.column, codes, times);
         let matches = self.column(column, condition.needle, &times)?;
         let number = matches.is_some().then_some(tests.matches.len());
         tests.matches.extend(matches.map(|matches| (condition.column, matches)));
@@ -255,7 +296,7 @@ impl Search<'_> {
 }
 
 /// Turns the matches of a column into those of the values above it. They are arbitrary where the template lacks the column.
-fn spread(matches: &[bool], users: &[bool], codes: &[u32]) -> Vec<bool> {
+pub(crate) fn spread(matches: &[bool], users: &[bool], codes: &[u32]) -> Vec<bool> {
     let mut next = 0;
     let take = |code: &u32| {
         let is_match = matches.get(next).copied().unwrap_or(false);

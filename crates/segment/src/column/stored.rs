@@ -5,7 +5,7 @@ use std::sync::OnceLock;
 
 use crate::column::blobs::{HeadReader, Pages};
 use crate::column::byte_set::ByteSet;
-use crate::column::dictionary::Codes;
+use crate::column::dictionary::{Codes, FEW_ENTRIES};
 use crate::column::hex::HexIds;
 use crate::column::number::Numbers;
 use crate::column::rebuild::{find_indexes, join};
@@ -13,7 +13,7 @@ use crate::column::templates::{Skeleton, Templates};
 use crate::column::text::TextColumn;
 use crate::compress::Decoder;
 use crate::error::{Corrupt, ReadError};
-use crate::notation::Notation;
+use crate::notation::{Notation, Number};
 use crate::texts::{Texts, Values};
 
 /// Codec bytes. They are stored in files, so a number is never reused for another codec.
@@ -32,6 +32,9 @@ const MAX_NODES: usize = 1 << 16;
 
 /// If fewer than one value in this many is picked, a dictionary decodes only the entries that they use.
 const FEW_PICKS: usize = 4;
+
+/// A table of this many numbers fits into the first-level cache.
+const RECENT_NUMBERS: usize = 1024;
 
 #[derive(Debug)]
 pub(crate) struct StoredColumn {
@@ -61,19 +64,50 @@ pub(crate) struct Picks<'a> {
 }
 
 /// The part of the limits that is left.
-struct Allowance {
+#[derive(Debug)]
+pub(super) struct Allowance {
     values: usize,
     nodes: usize,
+}
+
+impl Allowance {
+    pub(super) const FULL: Self = Self { values: MAX_VALUES, nodes: MAX_NODES };
+}
+
+/// A column, and the pages that have its blobs.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct OpenColumn<'c> {
+    pub(crate) column: &'c StoredColumn,
+    pub(crate) pages: &'c Pages,
+}
+
+pub(super) fn in_pages<'c>(columns: &'c [StoredColumn], pages: &'c Pages) -> Vec<OpenColumn<'c>> {
+    columns.iter().map(|column| OpenColumn { column, pages }).collect()
 }
 
 impl StoredColumn {
     /// Reads the head of a column with `count` values.
     pub(crate) fn open(pages: &Pages, count: usize) -> Result<Self, Corrupt> {
         let mut head = HeadReader::new(pages);
-        let column =
-            Self::read(&mut head, count, MAX_DEPTH, &mut Allowance { values: MAX_VALUES, nodes: MAX_NODES })?;
+        let mut left = Allowance::FULL;
+        let column = Self::read(&mut head, count, MAX_DEPTH, &mut left)?;
         head.cursor.finish()?;
         Ok(column)
+    }
+
+    /// Reads the head of a group, whose columns are below the skeletons and have these numbers of values.
+    pub(super) fn open_all(
+        pages: &Pages,
+        counts: &[usize],
+        left: &mut Allowance,
+    ) -> Result<Vec<Self>, Corrupt> {
+        let mut head = HeadReader::new(pages);
+        let mut columns = Vec::with_capacity(counts.len());
+        for count in counts {
+            columns.push(Self::read(&mut head, *count, MAX_DEPTH - 1, left)?);
+        }
+        head.cursor.finish()?;
+        Ok(columns)
     }
 
     fn read(
@@ -114,10 +148,17 @@ impl StoredColumn {
         Ok(Self { count, codec, needs_times, bytes: OnceLock::new() })
     }
 
-    /// The templates and the columns below them, if the column has that codec.
-    pub(crate) fn templates(&self) -> Option<(&Templates, &[Self])> {
-        let Codec::Templates(templates, columns) = &self.codec else { return None };
-        Some((templates, columns))
+    /// Numbers and ids must be printed for a search, and a small dictionary is tested as fast as it is searched.
+    pub(crate) fn is_worth_searching(&self) -> bool {
+        match &self.codec {
+            Codec::Text(_) | Codec::Templates(..) => true,
+            Codec::Dictionary(_, entries) => entries.count > FEW_ENTRIES && entries.is_worth_searching(),
+            Codec::Numbers(_) | Codec::HexIds(_) => false,
+        }
+    }
+
+    pub(crate) const fn is_decimal(&self) -> bool {
+        matches!(&self.codec, Codec::Numbers(Numbers { notation: Notation::Decimal, .. }))
     }
 
     /// Has all bytes of the values, and possibly more.
@@ -168,15 +209,46 @@ impl StoredColumn {
             }
             Codec::HexIds(ids) => Values::distinct(ids.texts(indexes, self.count, pages, decoder)?),
             Codec::Templates(templates, columns) => {
-                Values::distinct(rebuild(templates, columns, picks, pages, decoder)?)
+                Values::distinct(rebuild(templates, &in_pages(columns, pages), picks, pages, decoder)?)
             }
         })
+    }
+
+    /// Like [`StoredColumn::values`]. Most equal numbers share an entry, so that the caller tests or groups them only once.
+    pub(crate) fn shared_values<'c>(
+        &'c self,
+        picks: Picks<'_>,
+        pages: &Pages,
+        decoder: &mut Decoder,
+    ) -> Result<Values<'c>, ReadError> {
+        let Codec::Numbers(numbers) = &self.codec else { return self.values(picks, pages, decoder) };
+        let number_at = numbers.decode(self.count, pages, decoder)?;
+        let count = picks.indexes.map_or(self.count, <[u32]>::len);
+        let mut texts = Texts::with_capacity(0, 0);
+        let mut codes = Vec::with_capacity(count);
+        let mut recent: Vec<Option<(Number, u32)>> =
+            vec![None; count.next_power_of_two().min(RECENT_NUMBERS)];
+        for at in 0..count {
+            let index = picks.indexes.map_or(at, |indexes| indexes[at] as usize);
+            let number = number_at(index, picks.times.get(at).copied().unwrap_or(0));
+            let place =
+                (number.digits.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32) as usize & (recent.len() - 1);
+            let known = recent[place].filter(|(known, _)| *known == number);
+            codes.push(known.map_or(texts.len() as u32, |(_, code)| code));
+            if known.is_none() {
+                recent[place] = Some((number, texts.len() as u32));
+                numbers.notation.print(number, &mut texts.bytes);
+                texts.end();
+                pages.check_size(texts.bytes.len())?;
+            }
+        }
+        Ok(Values { entries: Cow::Owned(texts), codes: Some(Cow::Owned(codes)) })
     }
 
     /// The values as floats, if the column holds decimals that convert exactly without their text.
     pub(crate) fn floats(
         &self,
-        times: &[i64],
+        picks: Picks<'_>,
         pages: &Pages,
         decoder: &mut Decoder,
     ) -> Result<Option<Vec<f64>>, ReadError> {
@@ -184,9 +256,11 @@ impl StoredColumn {
             return Ok(None);
         };
         let number_at = numbers.decode(self.count, pages, decoder)?;
-        let mut floats = Vec::with_capacity(self.count);
-        for at in 0..self.count {
-            let Some(float) = number_at(at, times.get(at).copied().unwrap_or(0)).to_float() else {
+        let count = picks.indexes.map_or(self.count, <[u32]>::len);
+        let mut floats = Vec::with_capacity(count);
+        for at in 0..count {
+            let index = picks.indexes.map_or(at, |indexes| indexes[at] as usize);
+            let Some(float) = number_at(index, picks.times.get(at).copied().unwrap_or(0)).to_float() else {
                 return Ok(None);
             };
             floats.push(float);
@@ -222,9 +296,9 @@ fn pick_codes<'c>(codes: &'c [u32], picks: Picks<'_>) -> Cow<'c, [u32]> {
         .map_or(Cow::Borrowed(codes), |indexes| indexes.iter().map(|at| codes[*at as usize]).collect())
 }
 
-fn rebuild(
+pub(super) fn rebuild(
     templates: &Templates,
-    columns: &[StoredColumn],
+    columns: &[OpenColumn<'_>],
     picks: Picks<'_>,
     pages: &Pages,
     decoder: &mut Decoder,
@@ -233,9 +307,9 @@ fn rebuild(
     let codes = pick_codes(all_codes, picks);
     let indexes = picks.indexes.map(|indexes| find_indexes(templates, &pages.head, all_codes, indexes));
     let mut times = vec![Vec::new(); columns.len()];
-    if columns.iter().any(|column| column.needs_times) {
+    if columns.iter().any(|open| open.column.needs_times) {
         let timed = |template: Skeleton<'_>| {
-            template.columns().filter(|at| columns[*at as usize].needs_times).collect()
+            template.columns().filter(|at| columns[*at as usize].column.needs_times).collect()
         };
         let timed: Vec<Vec<u32>> = templates.iter(&pages.head).map(timed).collect();
         for (code, time) in codes.iter().zip(picks.times) {
@@ -244,13 +318,13 @@ fn rebuild(
     }
     let mut values = Vec::with_capacity(columns.len());
     let mut bytes = 0;
-    for (number, column) in columns.iter().enumerate() {
+    for (number, open) in columns.iter().enumerate() {
         let indexes = indexes.as_ref().map(|indexes| indexes[number].as_slice());
         if indexes.is_some_and(<[u32]>::is_empty) {
             values.push(None);
             continue;
         }
-        let decoded = column.values(Picks { indexes, times: &times[number] }, pages, decoder)?;
+        let decoded = open.column.values(Picks { indexes, times: &times[number] }, open.pages, decoder)?;
         bytes += decoded.entries.bytes.len();
         pages.check_size(bytes)?;
         values.push(Some(decoded));

@@ -21,11 +21,18 @@ pub(crate) struct Templates {
     entries: Vec<Entry>,
     slots: Vec<Slot>,
     /// The number of values in each column below.
-    pub(super) counts: Vec<usize>,
+    pub(crate) counts: Vec<usize>,
     codes: Integers,
     decoded: OnceLock<Vec<u32>>,
-    /// By column: the templates that use it.
-    users: OnceLock<Vec<Vec<u32>>>,
+    users: OnceLock<Users>,
+}
+
+/// The templates that use each column.
+#[derive(Debug)]
+struct Users {
+    /// By column: the end of its part of the list.
+    ends: Vec<u32>,
+    templates: Vec<u32>,
 }
 
 /// Ranges are in the head, except that of the slots.
@@ -140,17 +147,30 @@ impl Templates {
 
     /// By template: whether it uses the column.
     pub(crate) fn users(&self, column: u32) -> Vec<bool> {
-        let all = self.users.get_or_init(|| {
-            let mut all = vec![Vec::new(); self.counts.len()];
-            for (number, entry) in (0..).zip(&self.entries) {
-                let slots = &self.slots[entry.slots.start as usize..entry.slots.end as usize];
-                slots.iter().for_each(|slot| all[slot.column as usize].push(number));
-            }
-            all
-        });
+        let Users { ends, templates } = self.users.get_or_init(|| self.list_users());
+        let start = column.checked_sub(1).map_or(0, |before| ends[before as usize]);
         let mut users = vec![false; self.len()];
-        all[column as usize].iter().for_each(|number| users[*number as usize] = true);
+        for number in &templates[start as usize..ends[column as usize] as usize] {
+            users[*number as usize] = true;
+        }
         users
+    }
+
+    fn list_users(&self) -> Users {
+        let mut next = vec![0; self.counts.len()];
+        self.slots.iter().for_each(|slot| next[slot.column as usize] += 1);
+        let mut sum = 0;
+        for count in &mut next {
+            sum += std::mem::replace(count, sum);
+        }
+        let mut templates = vec![0; self.slots.len()];
+        for (number, entry) in (0..).zip(&self.entries) {
+            for slot in &self.slots[entry.slots.start as usize..entry.slots.end as usize] {
+                templates[next[slot.column as usize] as usize] = number;
+                next[slot.column as usize] += 1;
+            }
+        }
+        Users { ends: next, templates }
     }
 }
 

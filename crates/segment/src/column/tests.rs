@@ -1,8 +1,12 @@
 use proptest::prelude::*;
 
-use crate::column::blobs::Pages;
-use crate::column::stored::{Codec, StoredColumn};
+use crate::column::blobs::{PageBuffers, Pages};
+use crate::column::encode::put_column;
+use crate::column::stored::{Codec, OpenColumn, StoredColumn, in_pages};
+use crate::column::templates::Templates;
+use crate::compress::{Decoder, Encoder};
 use crate::fuzz::{check_lines, read_as_head};
+use crate::split::Value;
 use crate::testing::Rng;
 use crate::texts::Texts;
 
@@ -38,14 +42,17 @@ fn describe(column: &StoredColumn, pages: &Pages) -> String {
         }
         Codec::HexIds(_) => "hex".to_owned(),
         Codec::Templates(templates, columns) => {
-            let text =
-                |pieces: Vec<&[u8]>| String::from_utf8_lossy(&pieces.join("▯".as_bytes())).into_owned();
-            let templates: Vec<String> =
-                templates.iter(&pages.head).map(|one| text(one.pieces().collect())).collect();
-            let columns: Vec<String> = columns.iter().map(|column| describe(column, pages)).collect();
-            format!("{} ({})", templates.join(" | "), columns.join(", "))
+            describe_templates(templates, &in_pages(columns, pages), pages)
         }
     }
+}
+
+fn describe_templates(templates: &Templates, columns: &[OpenColumn<'_>], pages: &Pages) -> String {
+    let text = |pieces: Vec<&[u8]>| String::from_utf8_lossy(&pieces.join("▯".as_bytes())).into_owned();
+    let templates: Vec<String> =
+        templates.iter(&pages.head).map(|one| text(one.pieces().collect())).collect();
+    let columns: Vec<String> = columns.iter().map(|open| describe(open.column, open.pages)).collect();
+    format!("{} ({})", templates.join(" | "), columns.join(", "))
 }
 
 #[test]
@@ -66,9 +73,9 @@ fn each_kind_of_value_gets_its_codec() {
     ] {
         let mut rng = Rng::new(1);
         let lines: Vec<Vec<u8>> = (0..1000).map(|row| fill(template, row, &mut rng)).collect();
-        let (column, pages) =
-            check_lines(&Texts::from_all(lines.iter().map(Vec::as_slice)), &[b"0"]).unwrap();
-        assert_eq!(describe(&column, &pages), want);
+        let stored = check_lines(&Texts::from_all(lines.iter().map(Vec::as_slice)), &[b"0"]).unwrap();
+        let columns = stored.all_columns(&mut Decoder::new()).unwrap();
+        assert_eq!(describe_templates(&stored.skeletons, &columns, &stored.pages), want);
     }
 }
 
@@ -176,9 +183,14 @@ proptest! {
     #[test]
     fn damaged_heads_never_panic(templates in prop::collection::vec(template(), 1..4), rows in 1_usize..90, seed in any::<u64>()) {
         let mut rng = Rng::new(seed);
-        let (_, pages) = check_lines(&lines(&templates, rows, &mut rng), &[]).unwrap();
-        for _ in 0..50 {
-            let mut head = pages.head.clone();
+        let lines = lines(&templates, rows, &mut rng);
+        let stored = check_lines(&lines, &[]).unwrap();
+        let values: Vec<Value<'_>> = lines.iter().map(|text| Value { text, time: 0 }).collect();
+        let mut encoder = Encoder::new(1);
+        let mut column = PageBuffers::new(&mut encoder);
+        put_column(&values, &mut column);
+        for round in 0..50 {
+            let mut head = [&stored.pages.head, &column.head][round % 2].clone();
             let at = rng.below(head.len());
             head[at] = [rng.next() as u8, head[at].wrapping_add(1), 0][rng.below(3)];
             let _refused = read_as_head(&head.into(), rows);

@@ -49,6 +49,8 @@ pub(super) enum Occurrence {
     SubstringWithoutCase,
     /// The whole value of a field, after decoding. So its first and last words are whole words too.
     Field,
+    /// Somewhere in the value of a field, after decoding.
+    FieldPart,
 }
 
 /// Words, UUIDs and addresses of a needle.

@@ -151,10 +151,16 @@ impl Filter {
         self.lines_with(value, Occurrence::Field)
     }
 
+    /// Like [`Filter::field`], for a part of the value.
+    pub fn field_part(&self, text: &[u8]) -> Probe {
+        self.lines_with(text, Occurrence::FieldPart)
+    }
+
     fn lines_with(&self, needle: &[u8], occurrence: Occurrence) -> Probe {
         let split = split_needle(needle, occurrence, &Hasher::SHARED);
         let has_case = occurrence != Occurrence::SubstringWithoutCase;
-        let is_covered = |filter: &ChunkFilter| occurrence != Occurrence::Field || filter.has_decoded;
+        let is_decoded = matches!(occurrence, Occurrence::Field | Occurrence::FieldPart);
+        let is_covered = |filter: &ChunkFilter| !is_decoded || filter.has_decoded;
         let chunks = self.chunks.len() as u32;
         let mut possible = OrdinalSet::all(chunks);
         let mut lookups = Vec::new();

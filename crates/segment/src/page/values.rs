@@ -46,7 +46,7 @@ impl ValuesPage {
         let head = decoder.blob(&mut Cursor::new(cursor.bytes()?, section))?.into_owned();
         let narrow = page.slice_ref(cursor.bytes()?);
         let wide = page.slice_ref(cursor.rest());
-        let pages = Pages::new(head, Some(narrow), Some(wide), section);
+        let pages = Pages::new(head, narrow, Some(wide), section);
         Ok(Self { column: StoredColumn::open(&pages, count)?, pages })
     }
 

@@ -68,7 +68,7 @@ impl Columns {
             Column::Stamps => self.stamps,
             Column::Levels => self.levels,
             Column::Shapes | Column::MetadataRest | Column::Metadata(_) => self.metadata,
-            Column::Head | Column::Narrow | Column::Wide => self.lines,
+            Column::Head | Column::Narrow(_) | Column::Wide(_) => self.lines,
             Column::Lengths => self.lengths,
         }
     }

@@ -117,7 +117,7 @@ fn unknown_sections_are_skipped_or_refused() {
 
 #[test]
 fn other_versions_are_refused() {
-    for version in [1, 3] {
+    for version in [2, 4] {
         let mut bytes = build(&rows(), Effort::Fresh).to_vec();
         let at = bytes.len() - crate::format::TRAILER_LEN + 4;
         bytes[at] = version;
@@ -127,7 +127,7 @@ fn other_versions_are_refused() {
         bytes[at + 20..at + 28].copy_from_slice(&checksum.to_le_bytes());
         let error = verify(&bytes.into()).unwrap_err();
         let message = format!(
-            "the segment has format version {version}, but this program reads only version 2: use the build of Larch \
+            "the segment has format version {version}, but this program reads only version 3: use the build of Larch \
              that wrote it"
         );
         assert_eq!(error.to_string(), message);
@@ -221,7 +221,7 @@ fn chunks_can_be_read_from_their_directory_entries() {
 #[test]
 fn presence_matches_the_rows() {
     let mut rows = Vec::new();
-    for index in 0..300_i64 {
+    for index in 0..1000_i64 {
         let labels = labels(&[("app", "a"), ("pod", &(index % 40).to_string())]);
         rows.push((
             labels,

@@ -9,7 +9,7 @@ mod tokens;
 mod words;
 
 pub use template::SkeletonKind;
-pub(crate) use template::{MAX_COLUMNS, Slot, Split, Value};
+pub(crate) use template::{MAX_COLUMNS, Slot, SlotColumn, Split, Value};
 
 /// Splits the lines of a chunk. `on_text` receives the text of all lines, except for the values of fields.
 pub(crate) fn lines<'a>(lines: &[Value<'a>], on_text: &mut dyn FnMut(&[u8])) -> Split<'a> {

@@ -49,8 +49,8 @@ pub(crate) struct Template {
 
 pub(crate) struct SlotColumn<'a> {
     pub(crate) values: Vec<Value<'a>>,
-    /// Whether the values are those of a JSON or logfmt field, which may be split further.
-    pub(crate) is_field: bool,
+    /// For a field of JSON or logfmt: a hash of its path. Such values may be split further.
+    pub(crate) path: Option<u64>,
 }
 
 pub(crate) struct Split<'a> {
@@ -98,7 +98,7 @@ impl Split<'_> {
         for (at, key) in slots {
             let column = *self.numbers.entry((kind, *key)).or_insert(self.columns.len() as u32);
             if column as usize == self.columns.len() {
-                self.columns.push(SlotColumn { values: Vec::new(), is_field });
+                self.columns.push(SlotColumn { values: Vec::new(), path: is_field.then_some(key.context) });
             }
             template.slots.push(Slot { at: *at, column });
         }
@@ -109,7 +109,7 @@ impl Split<'_> {
     /// Adds the template of values that stay whole.
     pub(super) fn add_whole(&mut self) -> u32 {
         let slots = vec![Slot { at: 0, column: self.columns.len() as u32 }];
-        self.columns.push(SlotColumn { values: Vec::new(), is_field: false });
+        self.columns.push(SlotColumn { values: Vec::new(), path: None });
         self.templates.push(Template { kind: SkeletonKind::Text, text: Vec::new(), slots });
         self.templates.len() as u32 - 1
     }

@@ -3,15 +3,13 @@
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::batch::{Batch, has_metadata, read_extras};
-use crate::column::blobs::PageBuffers;
-use crate::column::encode::put_lines;
+use crate::column::lines::put_lines;
 use crate::compress::Encoder;
 use crate::filter::ChunkWords;
 use crate::format::Column;
 use crate::page::shapes::ShapesBuilder;
 use crate::page::stamps::Stamps;
 use crate::page::{lengths, optional, runs, shapes, stamps, times, values};
-use crate::split::Value;
 
 /// Encoded page without its offset.
 pub(super) struct Page {
@@ -44,24 +42,11 @@ pub(super) fn encode(batch: &Batch, with: ChunkEncoder<'_>) -> (Vec<Page>, Vec<B
     if batch.has_extras() {
         names = put_extras(batch, encoder, &mut words, &mut pages);
     }
-    put_fields(batch, encoder, &mut words, &mut pages);
+    let of_lines = put_lines(batch.lines(), batch.times(), encoder, &mut |text| words.add_line(text));
+    pages.extend(of_lines.into_iter().map(|(column, bytes)| page(column, bytes)));
     words.add_decoded(batch.lines());
     words.finish();
     (pages, names)
-}
-
-/// Encodes the lines as skeletons and columns.
-fn put_fields(batch: &Batch, encoder: &mut Encoder, words: &mut ChunkWords<'_>, pages: &mut Vec<Page>) {
-    let lines = batch.lines().iter().zip(batch.times());
-    let lines: Vec<Value<'_>> = lines.map(|(text, time)| Value { text, time: *time }).collect();
-    let mut parts = PageBuffers::new(encoder);
-    let mut head = Vec::new();
-    put_lines(&lines, &mut parts, &mut |text| words.add_line(text));
-    parts.encoder.put_blob(&mut head, &parts.head);
-    let all = [(Column::Head, head), (Column::Narrow, parts.narrow), (Column::Wide, parts.wide)];
-    pages.extend(
-        all.into_iter().filter(|(_, bytes)| !bytes.is_empty()).map(|(column, bytes)| page(column, bytes)),
-    );
 }
 
 fn page(column: Column, mut bytes: Vec<u8>) -> Page {

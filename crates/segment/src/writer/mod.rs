@@ -66,9 +66,18 @@ impl Effort {
 /// A chunk closes at this size. With 1 MiB, real logs take up to 31 % more; 16 MiB save less than 1 %.
 const CHUNK_BYTES: usize = 4 << 20;
 
-/// At the end of a stream, a chunk closes at this size. A few more pages cost less than reading rows of two
-/// streams when a query needs one.
-const CHUNK_BYTES_AT_STREAM: usize = CHUNK_BYTES / 2;
+/// Wide lines get more: each chunk repeats their skeletons and dictionaries, and each query reads its skeletons.
+const CHUNK_ROWS: usize = 4096;
+const MAX_CHUNK_BYTES: usize = 12 << 20;
+
+/// The size at which a chunk closes, if this many rows have these bytes.
+pub fn full_chunk_bytes(rows: usize, bytes: usize) -> usize {
+    (bytes / rows.max(1)).saturating_mul(CHUNK_ROWS).clamp(CHUNK_BYTES, MAX_CHUNK_BYTES)
+}
+
+fn is_full(rows: usize, bytes: usize) -> bool {
+    bytes >= CHUNK_BYTES && (rows >= CHUNK_ROWS || bytes >= MAX_CHUNK_BYTES)
+}
 
 /// Complete segment in memory.
 #[derive(Debug, Clone)]
@@ -200,8 +209,9 @@ impl SegmentWriter {
     fn enter_stream(&mut self, stream: CurrentStream) {
         let is_same_service =
             self.current.as_ref().is_some_and(|current| current.rank.has_same_service(&stream.rank));
-        let enough =
-            if is_same_service { CHUNK_BYTES_AT_STREAM } else { self.effort.chunk_bytes_at_service() };
+        // A few more pages cost less than reading rows of two streams when a query needs one.
+        let half = full_chunk_bytes(self.chunk.len(), self.chunk.buffer_bytes()) / 2;
+        let enough = if is_same_service { half } else { self.effort.chunk_bytes_at_service() };
         self.end_stream();
         let is_passed = !self.chunk.is_empty() && self.chunk.stream(self.chunk.len() - 1) >= stream.ordinal;
         if is_passed || self.chunk.buffer_bytes() >= enough {
@@ -238,7 +248,7 @@ impl SegmentWriter {
             let mut ordinal = 0;
             let mut size = self.chunk.buffer_bytes();
             let end = rows.end.min(start + MAX_CHUNK_ROWS - self.chunk.len());
-            while rows.start < end && size < CHUNK_BYTES {
+            while rows.start < end && !is_full(self.chunk.len() + rows.start - start, size) {
                 let row = batch.row(rows.start);
                 let level = read_extras(row.extras, &mut metadata);
                 let bytes =
@@ -315,7 +325,7 @@ impl SegmentWriter {
     }
 
     fn end_full_chunk(&mut self) {
-        if self.chunk.len() >= MAX_CHUNK_ROWS || self.chunk.buffer_bytes() >= CHUNK_BYTES {
+        if self.chunk.len() >= MAX_CHUNK_ROWS || is_full(self.chunk.len(), self.chunk.buffer_bytes()) {
             self.end_chunk();
         }
     }

@@ -146,9 +146,7 @@ const fn place_of(column: Column) -> u64 {
     match column {
         // Beside the times, with which they are read.
         Column::Lengths => 0,
-        Column::Head => u64::MAX - 2,
-        Column::Narrow => u64::MAX - 1,
-        Column::Wide => u64::MAX,
+        Column::Head => Column::Narrow(0).code() - 1,
         other => other.code(),
     }
 }

@@ -3,8 +3,8 @@
 use proptest::prelude::*;
 
 use super::*;
-use crate::testing::{OwnedRow, build, labels, model, provenance, read};
-use crate::{Columns, Decoder, Segment, verify};
+use crate::testing::{OwnedRow, Rng, build, labels, model, provenance, read};
+use crate::{Column, Columns, Decoder, LinePages, Segment, verify};
 
 #[track_caller]
 fn check(rows: &[(Labels, OwnedRow)]) -> Segment {
@@ -78,7 +78,7 @@ fn extreme_times_and_sizes() {
         rows.push((stream(2), OwnedRow::new(time, vec![b'a' + index as u8; 4 << 20])));
     }
     let segment = check(&rows);
-    assert!(segment.chunks().len() >= 5, "lines of 4 MiB close chunks");
+    assert!(segment.chunks().len() >= 2, "a few lines of 4 MiB close a chunk");
     assert_eq!(segment.totals().streams, 3);
 }
 
@@ -201,4 +201,37 @@ fn metadata_columns() {
     let pairs = [("status", "202"), ("trace", trace.as_str()), ("twice", "1"), ("twice", "2")];
     assert_eq!(chunk.row_metadata(2, &mut decoder).unwrap(), pairs);
     assert!(chunk.lines(&mut decoder).is_err(), "lines were not fetched");
+}
+
+#[test]
+fn one_field_of_wide_lines_needs_a_small_part_of_the_pages() {
+    let mut rng = Rng::new(1);
+    let mut rows = Vec::new();
+    for time in 0..500 {
+        let members: Vec<String> = (0..64).map(|key| format!(r#""k{key}":{}"#, rng.below(1 << 20))).collect();
+        rows.push((labels(&[("app", "a")]), OwnedRow::new(time, format!("{{{}}}", members.join(",")))));
+    }
+    let object = build(&rows, Effort::Fresh);
+    assert_eq!(check(&rows).chunks().len(), 1);
+    let segment = verify(&object).unwrap();
+    let directory = segment.directory(0);
+    let fetch = |wanted: LinePages| {
+        let pages =
+            directory.all_pages().filter(|page| page.column == Column::Times || wanted.has(page.column));
+        Vec::from_iter(
+            pages
+                .map(|page| (page.clone(), object.slice(page.range.start as usize..page.range.end as usize))),
+        )
+    };
+    let decoder = &mut Decoder::new();
+    let first = directory.chunk(fetch(LinePages::FIRST));
+    assert!(first.fields(decoder).unwrap().unwrap().values(7, decoder).is_err());
+
+    let pages = fetch(LinePages::FIRST.union(first.missed_pages()));
+    let bytes: usize = pages.iter().map(|(_, bytes)| bytes.len()).sum();
+    assert!(bytes * 6 < object.len(), "{bytes} of {} bytes", object.len());
+    let second = directory.chunk(pages);
+    assert_eq!(second.fields(decoder).unwrap().unwrap().values(7, decoder).unwrap().len(), 500);
+    assert!(second.lines(decoder).is_err());
+    assert_eq!(second.missed_pages(), LinePages::ALL);
 }

@@ -83,8 +83,8 @@ pub fn needle_groups(line: &RequiredNeedles, labels: &[Vec<larch_logql::LabelNee
         ignore_case: needle.ignore_ascii_case,
     };
     let label = |needle: &larch_logql::LabelNeedle| {
-        let larch_logql::LabelNeedle { name, value, may_be_capture, may_be_field } = needle.clone();
-        LabelNeedle { name, value, may_be_capture, may_be_field }
+        let larch_logql::LabelNeedle { name, value, may_be_capture, may_be_field, is_part } = needle.clone();
+        LabelNeedle { name, value, may_be_capture, may_be_field, is_part }
     };
     let line = line.0.iter().map(|any| NeedleGroup::Line(any.0.iter().map(text).collect()));
     line.chain(labels.iter().map(|any| NeedleGroup::Labels(any.iter().map(label).collect()))).collect()
@@ -102,8 +102,8 @@ pub fn query_label_needles(groups: &[NeedleGroup]) -> Vec<Vec<larch_logql::Label
 }
 
 pub(super) fn query_needle(needle: &LabelNeedle) -> larch_logql::LabelNeedle {
-    let LabelNeedle { name, value, may_be_capture, may_be_field } = needle.clone();
-    larch_logql::LabelNeedle { name, value, may_be_capture, may_be_field }
+    let LabelNeedle { name, value, may_be_capture, may_be_field, is_part } = needle.clone();
+    larch_logql::LabelNeedle { name, value, may_be_capture, may_be_field, is_part }
 }
 
 impl Group {
@@ -147,8 +147,13 @@ mod tests {
     fn receivers_that_ignore_labels_keep_all_lines() {
         let name = "user".to_owned();
         let value = "ann".to_owned();
-        let labels =
-            NeedleGroup::Labels(vec![LabelNeedle { name, value, may_be_capture: false, may_be_field: true }]);
+        let labels = NeedleGroup::Labels(vec![LabelNeedle {
+            name,
+            value,
+            may_be_capture: false,
+            may_be_field: true,
+            is_part: false,
+        }]);
         let mut received = larch_proto::wire::types::NeedleGroup::from(labels);
         received.labels.clear();
         let needles = Needles::new(&[received.try_into().unwrap()]).unwrap();

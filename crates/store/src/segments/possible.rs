@@ -106,6 +106,10 @@ pub(super) fn search_day(index: &DayIndex, group: &NeedleGroup) -> GroupSearch {
     };
     let mut search = GroupSearch { certain: OrdinalSet::none(count), probes: Vec::new() };
     for needle in any_of.iter().map(query_needle) {
+        // The index of a day has neither the names of metadata nor the words in its values.
+        if needle.is_part {
+            return GroupSearch { certain: OrdinalSet::all(count), probes: Vec::new() };
+        }
         search.certain.add(&index.with_label(&needle.name));
         for name in needle.metadata_names() {
             search.probes.push(filter.metadata(name, &needle.value, OrdinalSet::all(count)));
@@ -116,13 +120,14 @@ pub(super) fn search_day(index: &DayIndex, group: &NeedleGroup) -> GroupSearch {
 }
 
 impl GroupSearch {
-    /// Adds the probes for values that a parser takes from lines.
+    /// Adds the probes for values that a parser takes from lines. The hashes of the filter ignore case, so they hold for parts too.
     fn probe_lines(&mut self, filter: &Filter, needle: &larch_logql::LabelNeedle) {
         if needle.may_be_capture {
             self.probes.push(filter.substring(needle.value.as_bytes()));
         }
         if needle.may_be_field {
-            self.probes.push(filter.field(needle.value.as_bytes()));
+            let value = needle.value.as_bytes();
+            self.probes.push(if needle.is_part { filter.field_part(value) } else { filter.field(value) });
         }
     }
 }
@@ -151,15 +156,21 @@ fn search_labels(
     let segment = selected.segment;
     let mut search = GroupSearch { certain: OrdinalSet::none(segment.totals().chunks), probes: Vec::new() };
     for needle in any_of.iter().map(query_needle) {
-        let mut labelled =
-            segment.index().select(&[Selector { name: &needle.name, test: LabelTest::Is(&needle.value) }])?;
+        let part = needle.value.to_ascii_lowercase();
+        let has_part = |value: &str| value.to_ascii_lowercase().contains(&part);
+        let test = if needle.is_part { LabelTest::Passes(&has_part) } else { LabelTest::Is(&needle.value) };
+        let mut labelled = segment.index().select(&[Selector { name: &needle.name, test }])?;
         labelled.keep(selected.streams);
         if !labelled.is_empty() {
             search.certain.add(&chunks_where(segment, |_, info| has_any(info, &labelled)));
         }
         for name in needle.metadata_names() {
             let with_name = chunks_where(segment, |chunk, _| may_have_metadata(segment, chunk, name));
-            search.probes.push(filter.metadata(name, &needle.value, with_name));
+            if needle.is_part {
+                search.certain.add(&with_name);
+            } else {
+                search.probes.push(filter.metadata(name, &needle.value, with_name));
+            }
         }
         search.probe_lines(filter, &needle);
     }

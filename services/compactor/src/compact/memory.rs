@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use larch_merge::MAX_KEPT_BYTES;
 use larch_proto::SegmentEntry;
+use larch_segment::full_chunk_bytes;
 use larch_types::ByteSize;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
@@ -12,11 +13,8 @@ const MIB: u64 = 1 << 20;
 /// The inputs, the output, and the spare capacity of its buffer.
 const COPIES_OF_STORED_BYTES: u64 = 3;
 
-/// The largest size of a chunk. A merge decodes one of each input at a time, and keeps up to [`MAX_KEPT_BYTES`] of others.
-const CHUNK_BYTES: u64 = 4 * MIB;
-
 /// The chunk that is being written, in its raw and encoded forms, and the tables of zstd.
-const WRITER_BYTES: u64 = 4 * CHUNK_BYTES;
+const WRITER_CHUNKS: u64 = 4;
 
 /// The limit of a merge for the filters of delete requests.
 const FILTER_BYTES: u64 = 128 * MIB;
@@ -49,12 +47,16 @@ impl MergeMemory {
 
 /// Estimates the peak memory of a merge from the catalog.
 pub(super) fn estimate_memory(entries: &[SegmentEntry], has_deletes: bool) -> u64 {
-    let mut bytes = WRITER_BYTES + if has_deletes { FILTER_BYTES } else { 0 };
+    // A merge decodes one chunk of each input at a time, and keeps up to `MAX_KEPT_BYTES` of others.
+    let chunk_bytes =
+        |entry: &SegmentEntry| full_chunk_bytes(entry.rows as usize, entry.raw_bytes as usize) as u64;
+    let mut bytes = WRITER_CHUNKS * entries.iter().map(chunk_bytes).max().unwrap_or(0)
+        + if has_deletes { FILTER_BYTES } else { 0 };
     let mut other_chunks = 0_u64;
     for entry in entries {
         let stored = entry.object_bytes.saturating_mul(COPIES_OF_STORED_BYTES);
-        bytes = bytes.saturating_add(stored).saturating_add(entry.raw_bytes.min(CHUNK_BYTES));
-        other_chunks = other_chunks.saturating_add(entry.raw_bytes.saturating_sub(CHUNK_BYTES));
+        bytes = bytes.saturating_add(stored).saturating_add(entry.raw_bytes.min(chunk_bytes(entry)));
+        other_chunks = other_chunks.saturating_add(entry.raw_bytes.saturating_sub(chunk_bytes(entry)));
     }
     bytes.saturating_add(other_chunks.min(MAX_KEPT_BYTES))
 }

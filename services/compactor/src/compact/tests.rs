@@ -71,6 +71,11 @@ fn decode(bytes: &Bytes) -> Vec<TestRow> {
     rows
 }
 
+/// Pretends that a segment has this many bytes, in lines of a usual length.
+fn with_raw_bytes(entry: SegmentEntry, raw_bytes: u64) -> SegmentEntry {
+    SegmentEntry { raw_bytes, rows: raw_bytes.div_ceil(256), ..entry }
+}
+
 fn tenant() -> TenantId {
     "t".parse().unwrap()
 }
@@ -139,9 +144,7 @@ impl Compactor {
         let day = self.context.env.clock.now().minus(Span::from_days(days_ago)).day();
         for number in 0..segments {
             let (entry, bytes) = self.build(&[(0, day.start().nanos() + number, "line".to_owned())]);
-            self.upload(tenant, SegmentEntry { raw_bytes: raw_bytes.as_u64(), ..entry }, bytes)
-                .await
-                .unwrap();
+            self.upload(tenant, with_raw_bytes(entry, raw_bytes.as_u64()), bytes).await.unwrap();
         }
     }
 

@@ -78,7 +78,13 @@ async fn a_needle_opens_only_the_segments_that_have_it() {
     let label = |may_be_field| {
         let name = "id".to_owned();
         let value = ID.to_owned();
-        NeedleGroup::Labels(vec![LabelNeedle { name, value, may_be_capture: false, may_be_field }])
+        NeedleGroup::Labels(vec![LabelNeedle {
+            name,
+            value,
+            may_be_capture: false,
+            may_be_field,
+            is_part: false,
+        }])
     };
     for (needle, want) in [(line_needle(), vec![7_u128]), (label(true), vec![7, 9]), (label(false), vec![9])]
     {

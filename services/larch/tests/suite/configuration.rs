@@ -58,28 +58,33 @@ fn configurations_that_people_run_are_valid_with_warnings() {
 fn configurations_of_the_kinds_that_loki_documents_start() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/documented_configs.txt");
     let cases = std::fs::read_to_string(path).unwrap();
-    for case in cases.split("\n### ").skip(1) {
-        let (name, file) = case.split_once('\n').unwrap();
-        let folder = tempfile::tempdir().unwrap();
-        let data = folder.path().join("data");
-        std::fs::create_dir(&data).unwrap();
-        std::fs::write(data.join("runtime-config.yaml"), "").unwrap();
-        let file = file.replace("DIR", data.to_str().unwrap());
-        std::fs::write(folder.path().join("larch.yaml"), &file).unwrap();
-        let verified =
-            larch(folder.path()).args(["-config.file=larch.yaml", "-verify-config"]).output().unwrap();
-        let (success, text) = said(&verified);
-        assert!(success && text.ends_with("config is valid\n"), "{name}: {text}");
-
-        let mut command = with_config(larch(folder.path()), folder.path(), &file);
-        // A stopping process waits for several rounds of gossip.
-        command.arg("-memberlist.gossip-interval=50ms");
-        let mut larch = ServerProcess::start(command);
-        larch.wait_for_line("msg=started");
-        larch.signal(Signal::TERM);
-        let (status, log) = larch.wait();
-        assert!(status.success(), "{name}: {log:#?}");
+    let cases: Vec<&str> = cases.split("\n### ").skip(1).collect();
+    // Each process mostly waits.
+    for some in cases.chunks(4) {
+        std::thread::scope(|scope| some.iter().for_each(|case| _ = scope.spawn(|| verify_and_start(case))));
     }
+}
+
+fn verify_and_start(case: &str) {
+    let (name, file) = case.split_once('\n').unwrap();
+    let folder = tempfile::tempdir().unwrap();
+    let data = folder.path().join("data");
+    std::fs::create_dir(&data).unwrap();
+    std::fs::write(data.join("runtime-config.yaml"), "").unwrap();
+    let file = file.replace("DIR", data.to_str().unwrap());
+    std::fs::write(folder.path().join("larch.yaml"), &file).unwrap();
+    let verified = larch(folder.path()).args(["-config.file=larch.yaml", "-verify-config"]).output().unwrap();
+    let (success, text) = said(&verified);
+    assert!(success && text.ends_with("config is valid\n"), "{name}: {text}");
+
+    let mut command = with_config(larch(folder.path()), folder.path(), &file);
+    // A stopping process waits for several rounds of gossip.
+    command.arg("-memberlist.gossip-interval=50ms");
+    let mut larch = ServerProcess::start(command);
+    larch.wait_for_line("msg=started");
+    larch.signal(Signal::TERM);
+    let (status, log) = larch.wait();
+    assert!(status.success(), "{name}: {log:#?}");
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Answers metric queries: from histograms if the query only counts, else by scanning rows.
 
-use larch_engine::MetricAccumulator;
+use larch_engine::{MetricAccumulator, RebuiltRows};
 use larch_logql::{Expr, LabelNeed, LabelNeedle, Scan, Steps, countable, parse, scans};
 use larch_proto::{AnswerPath, CountedLabels};
 use larch_rpc::CallError;
@@ -67,6 +67,8 @@ pub(super) async fn answer(
     let clock = &*task.context.deps.env.clock;
     let begun = clock.monotonic();
     let passed = scanned.accumulators.iter().map(MetricAccumulator::sample_count).sum();
+    let mut rebuilt = RebuiltRows::default();
+    scanned.accumulators.iter().for_each(|one| rebuilt.merge(&one.rebuilt_rows()));
     let accumulators = std::mem::take(&mut scanned.accumulators);
     let (finished, scanned) = task
         .scan(scanned.rows.line_bytes, move |stop| {
@@ -82,6 +84,10 @@ pub(super) async fn answer(
         return Ok(Execution::new(AnswerPath::Histograms, statistics));
     };
     let mut execution = Execution::new(AnswerPath::Columns, statistics).with_reason("histograms", refusal);
+    for (reason, rows) in rebuilt.by_reason() {
+        execution =
+            execution.with_reason("columns", format_args!("{rows} lines were rebuilt, because {reason}"));
+    }
     execution.reasons.extend(unused_needles::explain(scans.iter().map(|scan| scan.pipeline)));
     Ok(execution)
 }
@@ -104,6 +110,6 @@ fn count_query(
 }
 
 fn searches_id(scan: &Scan<'_>) -> bool {
-    let is_id = |needle: &LabelNeedle| needle.value.len() >= MIN_ID_BYTES;
+    let is_id = |needle: &LabelNeedle| !needle.is_part && needle.value.len() >= MIN_ID_BYTES;
     scan.label_needles.iter().any(|group| group.iter().all(is_id))
 }

@@ -36,7 +36,8 @@ fn has_indexed_group(needles: &NeedleKind) -> bool {
     let is_text_indexed = |any: &AnyOf| any.0.iter().all(|needle| is_indexed(&needle.bytes));
     // Labels and metadata are indexed whatever their length.
     let is_value_indexed = |needle: &LabelNeedle| {
-        !(needle.may_be_capture || needle.may_be_field) || is_indexed(needle.value.as_bytes())
+        !(needle.may_be_capture || needle.may_be_field || needle.is_part)
+            || is_indexed(needle.value.as_bytes())
     };
     match needles {
         NeedleKind::Line(required) => required.0.iter().any(is_text_indexed),
@@ -57,7 +58,7 @@ mod tests {
             (r#"!= "refused""#, Some("negated")),
             (r#"|= "500""#, Some("too short")),
             (r#"| json | status="500""#, Some("too short")),
-            (r#"| line_format "{{.a}}" |= "refused""#, Some("output of line_format")),
+            (r#"| line_format "{{.a}} {{.b}}" |= "refused""#, Some("output of line_format")),
         ] {
             let log = parse_log(&format!(r#"{{app="a"}} {pipeline}"#)).unwrap();
             let reasons = explain([log.pipeline.as_slice()]);

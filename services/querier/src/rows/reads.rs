@@ -194,7 +194,7 @@ mod tests {
             (r#"{a="1"} |= "x" | level="error""#, 2, false),
             (r#"{a="1"} != "x""#, 0, false),
             (r#"{a="1"} |~ "x+""#, 1, false),
-            (r#"{a="1"} |= ip("1.2.3.4")"#, 0, false),
+            (r#"{a="1"} |= ip("1.2.3.4")"#, 1, false),
         ] {
             let log = parse_log(query).unwrap();
             let read = log_read(&log, (at(1), at(2)), Direction::Backward, 7);

@@ -237,7 +237,9 @@ impl<S: ChunkSink> ChunkScanner<S> {
         let mut memory = Memory::of(&self.budget);
         let raw_bytes = chunk.info().raw_bytes;
         self.budget.check().and_then(|()| memory.take(raw_bytes as usize)).map_err(EvalError::from)?;
-        match self.query.add_chunk(&work.rows, &chunk, &mut thread.decoder, &mut thread.result) {
+        let added = self.query.add_chunk(&work.rows, &chunk, &mut thread.decoder, &mut thread.result);
+        self.reader.count_decompressed(&chunk);
+        match added {
             Ok(rows) => self.totals.add(&chunk, rows),
             Err(failure @ ReadFailure::Chunk(ReadError::NotFetched(missing))) => {
                 let needed = self
@@ -249,9 +251,6 @@ impl<S: ChunkSink> ChunkScanner<S> {
             Err(failure) => return Err(failure),
         }
         self.reader.count_chunk();
-        if work.needed.lines {
-            self.reader.count_decompressed(raw_bytes);
-        }
         chunk.recycle(&mut thread.decoder);
         Ok(None)
     }

@@ -307,14 +307,10 @@ impl FetchedChunks {
                 incomplete.push(ChunkWork { needed: known, ..work });
                 continue;
             }
-            let has_lines = pages.iter().any(|(page, _)| page.column.is_of_lines());
             let chunk = work.place.directory.chunk(pages);
             match query.read_chunk(ranges, &work.rows, &chunk, decoder, result, deduplicator) {
                 Ok(rows) => {
                     self.reader.count_chunk();
-                    if has_lines {
-                        self.reader.count_decompressed(chunk.info().raw_bytes);
-                    }
                     self.totals.add(&chunk, rows);
                 }
                 Err(failure @ ReadFailure::Chunk(ReadError::NotFetched(_))) => {
@@ -325,6 +321,7 @@ impl FetchedChunks {
                 }
                 Err(failure) => return Err((work.place, failure)),
             }
+            self.reader.count_decompressed(&chunk);
             chunk.recycle(decoder);
         }
         Ok(incomplete)

@@ -92,8 +92,11 @@ const STAGES: [&str; 22] = [
     "| n > 5",
 ];
 
-/// `V` stands for a quoted value, and `R` for a regex of two values.
-const FILTERS: [&str; 12] = [
+/// `V` stands for a quoted value, `R` for a regex of two values, and `S` for a regex that finds a part of one.
+const FILTERS: [&str; 15] = [
+    "| N=~S",
+    "| N=~S or N=V",
+    r#"| line_format "{{.N}}" |~ S"#,
     "| N=V",
     "| N=V",
     "| N=V",
@@ -171,6 +174,11 @@ fn random_question(choices: &mut Choices) -> Question {
             'N' => query.push_str(choices.pick(&NAMES)),
             'V' => query.push_str(&quoted(choices.pick(&VALUES).0)),
             'R' => query.push_str(&quoted(choices.pick(&["alice77|colored", "(broken words|12345678)"]))),
+            'S' => {
+                let letters: Vec<char> = choices.pick(&VALUES).0.chars().collect();
+                let part = String::from_iter(&letters[choices.below(3)..letters.len() - choices.below(2)]);
+                query.push_str(&quoted(&format!(r"(?{}).*\Q{part}\E.*", choices.pick(&["s", "si"]))));
+            }
             _ => query.push(character),
         }
     }

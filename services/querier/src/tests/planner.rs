@@ -163,7 +163,7 @@ pub(super) fn build(id: u128, rows: &[PushedRow]) -> (Bytes, SegmentEntry) {
         embedded: None,
         label_summaries: Vec::new(),
         deletes_applied: Vec::new(),
-        format_version: 2,
+        format_version: larch_segment::FORMAT_VERSION,
     };
     (bytes, entry)
 }

@@ -190,7 +190,7 @@ async fn segments_are_not_left_out() {
         embedded: None,
         label_summaries: Vec::new(),
         deletes_applied: Vec::new(),
-        format_version: 2,
+        format_version: larch_segment::FORMAT_VERSION,
     };
     let mut ingester = FakeIngester::new(1, rows());
     ingester.handed_over = vec![segment];

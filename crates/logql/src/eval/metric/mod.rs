@@ -7,6 +7,7 @@ mod range_query;
 mod sampler;
 mod samples;
 mod scan;
+mod simplify;
 mod subquery;
 
 use std::sync::Arc;
@@ -20,7 +21,7 @@ use crate::eval::{EvalError, EvalLimits, InputRow, LabelSet, MetricAnswer, Steps
 use crate::stage::Row;
 use plan::Leaf;
 pub use program::MetricProgram;
-pub use range_query::RangeQuery;
+pub use range_query::{RangeQuery, Summary};
 pub use sampler::{Sampler, SeriesLabels};
 use scan::RangeScan;
 use subquery::SubquerySeries;

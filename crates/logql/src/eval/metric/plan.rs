@@ -144,7 +144,8 @@ impl PlanBuilder<'_> {
         if let Some(limit) = self.limits.max_range.filter(|limit| range > *limit) {
             return Err(EvalError::RangeTooLong { range, limit });
         }
-        self.ranges.push(RangeQuery { aggregation: aggregation.clone(), pushed: pushed.cloned() });
+        let aggregation = aggregation.clone();
+        self.ranges.push(RangeQuery { aggregation, pushed: pushed.cloned(), narrowed: None, summary: None });
         Ok(Operator::Range(self.ranges.len() - 1))
     }
 

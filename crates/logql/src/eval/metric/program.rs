@@ -11,6 +11,7 @@ use super::plan::{Leaf, Operator, Plan, evaluate, plan, sorts};
 use crate::ast::{MetricExpr, RangeOp};
 use crate::budget::Memory;
 use crate::check::check_metric_stages;
+use crate::eval::metric::simplify::simplify;
 use crate::eval::vector::{OperatorBudget, Vector};
 use crate::eval::{EvalError, EvalLimits, LabelSet, MetricAnswer, Series, Steps};
 
@@ -27,6 +28,15 @@ impl MetricProgram {
     /// Refuses invalid queries.
     pub fn new(expr: &MetricExpr, steps: Steps, limits: &EvalLimits) -> Result<Self, EvalError> {
         Self::with_subqueries(expr, steps, limits, &[])
+    }
+
+    /// Lets the ranges do a part of the operators' work. The caller must obey [`RangeQuery::summary`].
+    #[must_use]
+    pub fn simplified(mut self) -> Self {
+        if let Plan::Vector(operators) = &mut self.plan {
+            simplify(operators, &mut self.ranges);
+        }
+        self
     }
 
     /// Like `new`, with subqueries that were evaluated elsewhere.
@@ -48,7 +58,8 @@ impl MetricProgram {
         let Plan::Vector(operators) = &self.plan else { return false };
         let Some((Operator::Range(0), above)) = operators.split_first() else { return false };
         let is_absence = self.ranges.iter().any(|range| range.aggregation.op == RangeOp::AbsentOverTime);
-        !is_absence && above.iter().all(|operator| self.keeps_series(operator))
+        let is_summarized = self.ranges.iter().any(|range| range.summary.is_some());
+        !is_absence && !is_summarized && above.iter().all(|operator| self.keeps_series(operator))
     }
 
     fn keeps_series(&self, operator: &Operator) -> bool {

@@ -4,13 +4,12 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 use super::RangeQuery;
-use crate::analysis::{LabelNeed, range_scan, sample_grouping};
 use crate::ast::{Grouping, RangeOp};
 use crate::budget::BudgetError;
 use crate::build;
 use crate::eval::{EvalError, InputRow};
-use crate::order::{front_filters, needed_stages};
-use crate::stage::{Hints, LabelFilter, LabelRef, Pipeline, Row, Unwrap};
+use crate::order::front_filters;
+use crate::stage::{LabelFilter, LabelRef, Pipeline, Row, Unwrap};
 
 /// Makes the samples of one range.
 #[derive(Debug)]
@@ -25,6 +24,8 @@ pub struct Sampler {
     /// The sorted names of a `by` grouping, if all of them are plain labels. Only these labels are then
     /// looked up.
     names: Option<Vec<String>>,
+    /// See [`RangeQuery::fails_by_label`].
+    fails_by_label: bool,
 }
 
 #[derive(Debug)]
@@ -44,14 +45,8 @@ pub type SeriesLabels<'r> = Vec<(&'r str, Cow<'r, str>)>;
 impl Sampler {
     pub fn new(query: &RangeQuery) -> Result<Self, EvalError> {
         let aggregation = &query.aggregation;
-        let pushed = query.pushed.as_ref();
         let range = &aggregation.range;
-        let scan = range_scan(aggregation, pushed);
-        let hints = match scan.labels {
-            LabelNeed::All => Hints::all(),
-            LabelNeed::Only(names) => Hints::only(&names.iter().map(String::as_str).collect::<Vec<_>>()),
-        };
-        let hints = if scan.groups_errors { hints.preserving_errors() } else { hints };
+        let hints = query.hints();
         let value = match (&range.unwrap, aggregation.op) {
             (Some(unwrap), _) => {
                 let (unwrap, filters) = build::unwrap(unwrap)?;
@@ -60,15 +55,16 @@ impl Sampler {
             (None, RangeOp::BytesOverTime | RangeOp::BytesRate) => ValueOf::LineBytes,
             (None, _) => ValueOf::Row,
         };
-        let mut filters = needed_stages(aggregation);
+        let mut filters = query.stages();
         let stages = filters.split_off(front_filters(&filters));
-        let grouping = sample_grouping(aggregation, pushed).cloned();
+        let grouping = query.grouping().cloned();
         Ok(Self {
             filters: build::pipeline(filters, &hints)?,
             pipeline: build::pipeline(stages, &hints)?,
             value,
             names: grouping.as_ref().and_then(plain_names),
             grouping,
+            fails_by_label: query.fails_by_label(),
         })
     }
 
@@ -120,24 +116,25 @@ impl Sampler {
 
     /// A row with an error keeps all labels, so that the error is not lost.
     fn labels<'w>(&self, work: &'w Row<'_>) -> SeriesLabels<'w> {
-        let has_error = work.labels().error().is_some();
+        let has_error = work.labels().error().is_some()
+            || (self.fails_by_label && work.labels().get("__error__").is_some());
         if let Some(names) = self.names.as_ref().filter(|_| !has_error) {
             let found = names.iter().filter_map(|name| work.labels().named(name));
             return found.map(|label| (label.name, String::from_utf8_lossy(label.value))).collect();
         }
         let mut labels = Vec::new();
         for label in work.labels().sorted() {
-            if has_error || self.keeps(&label) {
+            if work.labels().error().is_some() || self.keeps(&label, has_error) {
                 labels.push((label.name, String::from_utf8_lossy(label.value)));
             }
         }
         labels
     }
 
-    fn keeps(&self, label: &LabelRef<'_>) -> bool {
+    fn keeps(&self, label: &LabelRef<'_>, is_ungrouped: bool) -> bool {
         let is_unwrapped =
             matches!(&self.value, ValueOf::Label { unwrap, .. } if unwrap.name() == label.name);
-        match &self.grouping {
+        match self.grouping.as_ref().filter(|_| !is_ungrouped) {
             None => !is_unwrapped,
             Some(grouping) => {
                 let is_named = grouping.labels.iter().any(|name| name == label.name);

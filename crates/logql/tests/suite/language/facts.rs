@@ -43,7 +43,8 @@ fn reads() {
         (r#"{a="b"} | decolorize |= "y""#, "all; "),
         // If one operand can match any line, the other operands are useless as needles.
         (r#"{a="b"} |= "" or "x""#, "all; "),
-        (r#"{a="b"} |= ip("1.2.3.4") or "x""#, "all; "),
+        (r#"{a="b"} |= ip("::1") or "x""#, "all; "),
+        (r#"{a="b"} |= ip("1.2.3.4") or "x""#, r#"all; "1.2.3.4"|"x""#),
         (r#"{a="b"} |> "<_> error <_> code=<_>""#, r#"all; " error " " code=""#),
         (r#"{a="b"} |> "<_>ab" or "c<_>def""#, r#"all; "ab"|"def""#),
         (r#"{a="b"} |~ "code=5\\d\\d.*(get|put)" !~ "x""#, r#"all; "code=5" "get"|"put""#),
@@ -226,5 +227,19 @@ fn queries_that_read_the_clock() {
         ("vector(1)", false),
     ] {
         assert_eq!(reads_clock(&parse(query).expect(query)), want, "{query}");
+    }
+}
+
+#[test]
+fn empty_search_boxes_need_no_lines() {
+    let is_counted = |filter: &str| {
+        let metric = larch_logql::parse_metric(&format!(r#"rate({{a="b"}} {filter} [1m])"#)).expect(filter);
+        larch_logql::countable(&metric).is_some()
+    };
+    for filter in [r#"|= """#, r#"|~ """#, r#"|~ "(?i)""#, r#"|~ "(?i).*.*""#, r#"|~ "a|""#] {
+        assert!(is_counted(filter), "{filter}");
+    }
+    for filter in [r#"!~ """#, r#"|~ ".+""#, r#"|~ "^$""#, r#"|~ "^.*$""#] {
+        assert!(!is_counted(filter), "{filter}");
     }
 }

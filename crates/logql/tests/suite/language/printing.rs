@@ -137,3 +137,23 @@ fn numbers_that_are_no_literals() {
         assert_eq!(parse(text).expect(text).to_string(), text);
     }
 }
+
+#[test]
+fn a_distinct_count_is_a_count_of_groups() {
+    check(
+        r#"approx_count_distinct(u, {a="b"} | json [1h]) by (x)"#,
+        r#"count by (x)(sum by (x,u)(count_over_time({a="b"} | json | u!=""[1h])))"#,
+    );
+    check(
+        r#"approx_count_distinct(u, {a="b"}[1h])"#,
+        r#"count without (u)(sum without ()(count_over_time({a="b"} | u!=""[1h])))"#,
+    );
+    for (query, want) in [
+        (r#"approx_count_distinct(u, {a="b"}[1h]) by (u)"#, "cannot group by the label that it counts"),
+        (r#"approx_count_distinct(u, {a="b"} | unwrap u [1h])"#, "neither unwrap nor without"),
+        (r#"histogram_quantile(0.9, rate({a="b"}[1h]))"#, "use quantile_over_time("),
+    ] {
+        let error = parse(query).expect_err(query).to_string();
+        assert!(error.contains(want), "{error}");
+    }
+}

@@ -10,12 +10,13 @@ use larch_types::{StreamId, Timestamp};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::batch::{Batch, read_extras};
-use crate::column::blobs::Pages;
+use crate::column::blobs::PageUse;
+use crate::column::lines::StoredLines;
 use crate::column::search;
-use crate::column::stored::{Picks, StoredColumn};
+use crate::column::stored::Picks;
 use crate::compress::Decoder;
 use crate::error::{Corrupt, ReadError, Section};
-use crate::format::{ChunkEntry, Column, PageEntry, PageRef};
+use crate::format::{ChunkEntry, Column, LinePages, PageEntry, PageRef};
 use crate::once::once;
 use crate::page::optional::{self, OptionalTexts};
 use crate::page::runs::{self, StreamRun};
@@ -26,12 +27,9 @@ use crate::reader::fields::Fields;
 use crate::reader::metadata::Rest;
 use crate::row::RowIdentity;
 use crate::texts::{Lines, PickedFrom, PickedLines, Substring, Texts};
-use crate::wire::Cursor;
 
 /// For more than one row in this many, all rows are decoded, so that later reads can use them.
 const FEW_ROWS: usize = 2;
-
-const NO_SKELETONS: Corrupt = Corrupt::new(Section::Lines, "the lines have no skeletons");
 
 /// Size and ranges of a chunk, known without reading it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -72,7 +70,8 @@ pub struct Chunk {
     shapes: OnceLock<Shapes>,
     columns: OnceLock<Vec<OnceLock<OptionalTexts>>>,
     rest: OnceLock<Rest>,
-    head: OnceLock<(StoredColumn, Pages)>,
+    head: OnceLock<StoredLines>,
+    used: Arc<PageUse>,
     lines: OnceLock<Texts>,
 }
 
@@ -91,7 +90,7 @@ impl Chunk {
         Self::new(info, Source::Pages { all, fetched })
     }
 
-    const fn new(info: ChunkInfo, source: Source) -> Self {
+    fn new(info: ChunkInfo, source: Source) -> Self {
         Self {
             info,
             source,
@@ -104,6 +103,7 @@ impl Chunk {
             columns: OnceLock::new(),
             rest: OnceLock::new(),
             head: OnceLock::new(),
+            used: Arc::default(),
             lines: OnceLock::new(),
         }
     }
@@ -190,15 +190,9 @@ impl Chunk {
 
     /// The rows whose line contains the text, ascending.
     pub fn rows_with(&self, text: &Substring, decoder: &mut Decoder) -> Result<Vec<u32>, ReadError> {
-        if let Some((lines, pages)) = self.head_before_rebuild(decoder)?
-            && let Some(rows) = search::rows_with(
-                lines,
-                text,
-                self.times_for(lines)?,
-                self.info.raw_bytes as usize,
-                pages,
-                decoder,
-            )?
+        let raw_bytes = self.info.raw_bytes as usize;
+        if let Some(lines) = self.head_before_rebuild(decoder)?
+            && let Some(rows) = search::rows_with(lines, text, self.times()?, raw_bytes, decoder)?
         {
             return Ok(rows);
         }
@@ -210,20 +204,29 @@ impl Chunk {
         if matches!(self.source, Source::Memory(_)) {
             return Ok(None);
         }
-        let (lines, pages) = self.head(decoder)?;
-        let (skeletons, columns) = lines.templates().ok_or(NO_SKELETONS)?;
-        let of_rows = skeletons.codes(pages, decoder)?;
-        let times = self.times_for(lines)?;
-        Ok(Some(Fields { skeletons, columns, pages, of_rows, times }))
+        let lines = self.head(decoder)?;
+        let of_rows = lines.skeletons.codes(&lines.pages, decoder)?;
+        Ok(Some(Fields { lines, of_rows, times: self.times()?, raw_bytes: self.info.raw_bytes as usize }))
     }
 
-    /// Fails with [`ReadError::NotFetched`] unless all pages of these columns were fetched.
-    pub fn require(&self, is_needed: impl Fn(Column) -> bool) -> Result<(), ReadError> {
+    /// The pages of lines whose lack has failed a read.
+    pub fn missed_pages(&self) -> LinePages {
+        self.used.missed()
+    }
+
+    /// The bytes that reads have decompressed from the pages of lines.
+    pub fn decoded_bytes(&self) -> u64 {
+        self.used.decoded_bytes() as u64
+    }
+
+    /// Fails with [`ReadError::NotFetched`] unless all pages of the lines were fetched.
+    pub fn require_lines(&self) -> Result<(), ReadError> {
         let Source::Pages { all, fetched } = &self.source else { return Ok(()) };
-        let is_missing =
-            |column: &Column| is_needed(*column) && fetched.iter().all(|(page, _)| page.column != *column);
-        let missing = all.iter().map(|page| page.column).find(is_missing);
-        missing.map_or(Ok(()), |column| Err(ReadError::NotFetched(column.section())))
+        let is_fetched = |column: Column| fetched.iter().any(|(page, _)| page.column == column);
+        if all.iter().all(|page| !page.column.is_of_lines() || is_fetched(page.column)) {
+            return Ok(());
+        }
+        Err(self.used.miss(LinePages::ALL, Section::Lines))
     }
 
     /// Length of each line.
@@ -251,48 +254,36 @@ impl Chunk {
         Ok(RowIdentity::of(stream, time, line, metadata.into_iter()))
     }
 
-    fn head(&self, decoder: &mut Decoder) -> Result<&(StoredColumn, Pages), ReadError> {
+    fn head(&self, decoder: &mut Decoder) -> Result<&StoredLines, ReadError> {
         once(&self.head, || {
-            let head = self.page(Column::Head)?;
             let if_fetched = |column| match self.optional_page(column) {
                 Ok(page) => Ok(Some(page.cloned().unwrap_or_default())),
                 Err(ReadError::NotFetched(_)) => Ok(None),
                 Err(error) => Err(error),
             };
-            let head = decoder.blob(&mut Cursor::new(head, Section::Lines))?.into_owned();
-            let pages =
-                Pages::new(head, if_fetched(Column::Narrow)?, if_fetched(Column::Wide)?, Section::Lines);
-            let lines = StoredColumn::open(&pages, self.rows())?;
-            lines.templates().ok_or(NO_SKELETONS)?;
-            Ok((lines, pages))
+            let head =
+                if_fetched(Column::Head)?.ok_or_else(|| self.used.miss(LinePages::FIRST, Section::Lines))?;
+            StoredLines::open(&head, self.rows(), if_fetched, &self.used, decoder)
         })
     }
 
     /// `None` for rows in memory, and once all lines are rebuilt, because they are then the faster way.
-    fn head_before_rebuild(
-        &self,
-        decoder: &mut Decoder,
-    ) -> Result<Option<&(StoredColumn, Pages)>, ReadError> {
+    fn head_before_rebuild(&self, decoder: &mut Decoder) -> Result<Option<&StoredLines>, ReadError> {
         let has_lines = matches!(self.source, Source::Memory(_)) || self.lines.get().is_some();
         if has_lines { Ok(None) } else { self.head(decoder).map(Some) }
     }
 
-    fn times_for(&self, column: &StoredColumn) -> Result<&[i64], ReadError> {
-        if column.needs_times { self.times() } else { Ok(&[]) }
-    }
-
     fn rebuild(
         &self,
-        (lines, pages): &(StoredColumn, Pages),
+        lines: &StoredLines,
         rows: Option<&[u32]>,
         decoder: &mut Decoder,
     ) -> Result<Texts, ReadError> {
-        let all = self.times_for(lines)?;
+        let all = self.times()?;
         let picked = rows
             .map(|rows| rows.iter().filter_map(|row| all.get(*row as usize).copied()).collect::<Vec<_>>());
         let picks = Picks { indexes: rows, times: picked.as_deref().unwrap_or(all) };
-        // Templates give each value an entry of its own.
-        Ok(lines.values(picks, pages, decoder)?.entries.into_owned())
+        lines.rebuild(picks, decoder)
     }
 
     /// Page of a column that every chunk has.

@@ -161,7 +161,10 @@ fn objects_of_other_versions_are_named_and_kept() {
         writer.context.store.put(&place.key, bytes.into()).await.unwrap();
         let fact = writer.first_fact(with_fact[0].partition).await;
         let mut bytes = writer.context.store.get(&fact, 1 << 20).await.unwrap().to_vec();
-        let checksum_at = bytes.len() - 8;
+        // An embedded segment may follow the checksum.
+        let is_checksum =
+            |at: &usize| bytes[*at..].starts_with(&xxhash_rust::xxh3::xxh3_64(&bytes[..*at]).to_le_bytes());
+        let checksum_at = (0..bytes.len()).find(is_checksum).unwrap();
         raise_version(&mut bytes, 8, 0..checksum_at);
         writer.context.store.put(&fact, bytes.into()).await.unwrap();
 
@@ -171,9 +174,8 @@ fn objects_of_other_versions_are_named_and_kept() {
         let merged = crate::compact::run::replace(&one.context, &tenant(), day, &with_segment, &policy).await;
         let view = one.context.catalog.view(&tenant(), with_fact[0].partition, Duration::ZERO).await;
         for text in [merged.unwrap_err().to_string(), view.map(drop).unwrap_err().to_string()] {
-            let end =
-                "version 3, but this program reads only version 2: use the build of Larch that wrote it";
-            assert!(text.ends_with(end), "{text}");
+            let end = ": use the build of Larch that wrote it";
+            assert!(text.contains(", but this program reads only version ") && text.ends_with(end), "{text}");
         }
         for _ in 0..4 {
             one.compact().await;

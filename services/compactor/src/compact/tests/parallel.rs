@@ -106,7 +106,7 @@ fn the_estimate_covers_all_decoded_chunks() {
         run(1, async |world: World| {
             let one = compactor(&world, true, &Members::default());
             let (entry, _) = one.build(&[(0, world.env.clock.now().nanos(), "line".to_owned())]);
-            let entries = vec![SegmentEntry { object_bytes: 0, raw_bytes: raw << 20, ..entry }; inputs];
+            let entries = vec![SegmentEntry { object_bytes: 0, ..with_raw_bytes(entry, raw << 20) }; inputs];
             assert_eq!(estimate_memory(&entries, false), (16 + decoded) << 20, "{inputs} of {raw} MiB");
         });
     }

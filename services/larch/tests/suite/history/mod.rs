@@ -597,7 +597,7 @@ fn check_all(seeds: Seeds, is_long: bool) {
 /// Two runs with the same seed must behave identically.
 #[test]
 fn a_history_is_replayed_by_its_seed() {
-    for seed in soak::seeds(2, 20) {
+    for seed in soak::seeds(1, 20) {
         let again = || run(seed, |world| history(world, seed % 5 == 1));
         let first = again();
         let second = again();

@@ -9,7 +9,7 @@ use futures_util::TryFutureExt;
 use larch_engine::ReadFailure;
 use larch_proto::{Direction, SegmentEntry};
 use larch_rpc::{CallError, Deadline};
-use larch_segment::{ChunkDirectory, Column, Columns, PageRef, ReadError};
+use larch_segment::{Chunk, ChunkDirectory, Column, Columns, PageRef, ReadError};
 use larch_store::{FetchedPages, Needles, SegmentError, Segments};
 use larch_types::{ErrorKind, TenantId, Timestamp};
 
@@ -125,8 +125,8 @@ impl Reader {
         add(&self.counters.chunks, 1);
     }
 
-    pub(crate) fn count_decompressed(&self, bytes: u64) {
-        add(&self.counters.decompressed_bytes, bytes);
+    pub(crate) fn count_decompressed(&self, chunk: &Chunk) {
+        add(&self.counters.decompressed_bytes, chunk.decoded_bytes());
     }
 
     /// Builds the error for a chunk that the engine could not read.

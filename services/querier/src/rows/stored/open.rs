@@ -140,8 +140,9 @@ async fn find_candidates(
         if !has_lines || rows.is_empty() {
             return Ok(Some(CandidateRows { rows: places, lines: None }));
         }
-        inner.count_decompressed(chunk.info().raw_bytes);
-        filter_lines(&inner, &chunk, rows, places).map(Some)
+        let candidates = filter_lines(&inner, &chunk, rows, places);
+        inner.count_decompressed(&chunk);
+        candidates.map(Some)
     });
     match search.await? {
         Ok(Some(candidates)) => Ok(candidates),

@@ -55,7 +55,9 @@ pub(super) fn process_chunks(
 impl LogChunkWork {
     /// With line filters, most chunks have no matching row. So only their lines and times are fetched first.
     pub(super) fn new(chunk: LogChunk, query: &LogQuery) -> Self {
-        let next_columns = vec![Column::Times, Column::Head, Column::Narrow, Column::Wide];
+        let columns = chunk.place.directory.all_pages().map(|page| page.column);
+        let next_columns =
+            columns.filter(|column| *column == Column::Times || column.is_of_lines()).collect();
         let mut work = Self { chunk, filtered: None, next_columns, pages: Vec::new() };
         if !query.has_filters() {
             work.want_details(query);
@@ -115,6 +117,7 @@ impl LogChunkWork {
                 let survivors = query.survivors(&self.chunk.rows, &first, &mut thread.decoder)?;
                 self.count(&first, &survivors, totals);
                 if survivors.is_empty() || !query.wants(self.chunk.first, self.chunk.last) {
+                    self.chunk.reader.count_decompressed(&first);
                     memory.give_back(raw_bytes);
                     return Ok(None);
                 }
@@ -133,6 +136,7 @@ impl LogChunkWork {
         let Thread { result, decoder } = thread;
         match query.read_survivors(&self.chunk.rows, &survivors, pages, decoder, result) {
             Ok(()) => {
+                self.chunk.reader.count_decompressed(&chunk);
                 memory.give_back(chunk.info().raw_bytes);
                 Ok(None)
             }
@@ -147,7 +151,6 @@ impl LogChunkWork {
 
     fn count(&self, chunk: &Chunk, survivors: &Survivors, totals: &ChunkTotals) {
         self.chunk.reader.count_chunk();
-        self.chunk.reader.count_decompressed(chunk.info().raw_bytes);
         totals.add(chunk, survivors.rows_examined());
     }
 }

@@ -52,7 +52,7 @@ fn segment(labels: &Labels) -> (Bytes, SegmentEntry) {
         embedded: None,
         label_summaries: Vec::new(),
         deletes_applied: Vec::new(),
-        format_version: 2,
+        format_version: larch_segment::FORMAT_VERSION,
     };
     (bytes, entry)
 }
